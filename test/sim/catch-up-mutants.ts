@@ -58,26 +58,11 @@ export const CATCH_UP_MUTANTS: readonly Mutant[] = [
     '(this.core.state.sync?.token ?? 0) === 0',
     'false',
   ]),
-  mutant('a snapshot keeps the latest replaced value', [
-    'node/store/checked/undo-log.ts',
-    '!== UNCHANGED) return',
-    '!== UNCHANGED && isDeletion) return',
-  ]),
-  mutant('a snapshot skips the rows after a new key', [
-    'node/store/checked/undo-log.ts',
-    'kept.set(next.key, UNCHANGED)',
-    'return',
-  ]),
   mutant('a lagging source spoils a snapshot', [SYNC, 'return upTo <= complete &&', 'return false &&']),
   { ...mutant('a source below the floor spoils a snapshot', [SYNC, 'state.sync?.whole &&', 'false &&']), nodes: 5 },
   { ...mutant('only the leader replaces a lagging source', [SYNC, 'isLeaderMember ?', 'false ?']), nodes: 5 },
   mutant('a new leader fetches rows faster than it writes them', [SYNC, 'true, ONE_CHUNK)', 'true)']),
   mutant('a new leader fetches a snapshot faster than it writes it', [SYNC, 'false, ONE_CHUNK)', 'false)']),
-  mutant('a damaged file is installed', [
-    'node/store/checked/loading.ts',
-    ' || summaryOf(this.#counts, this.#sum) !== manifest.summary',
-    '',
-  ]),
 ]
 
 function mutant(name: string, ...edits: readonly (readonly [file: string, from: string, to: string])[]): Mutant {

@@ -323,12 +323,6 @@ export class Client {
       case 'internal':
         // If the node's parser thread died, the request was not executed, so retry it.
         if (response.message.includes('parser')) return this.#retryOnAnotherNode(open.number)
-        // A lost session fails its requests until it has expired.
-        if (
-          response.message.includes('damaged') &&
-          this.#world.truth.decrees.lostSessions.has(scopedSession(open.session, this.#world.caller))
-        )
-          return this.#retryOnAnotherNode(open.number)
         throw clientFailure(`${this.name} received ${response.code}: ${response.message}`)
       case 'protocol_error':
         throw clientFailure(`${this.name} received ${response.code}: ${response.message}`)

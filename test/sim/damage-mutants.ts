@@ -1,60 +1,38 @@
 import type { Mutant } from './mutants.ts'
 
-const CHECKED = 'node/store/checked/tables.ts'
-const POLL = 'node/peer/rebuild-poll.ts'
-const REPAIR = 'node/engine/repair.ts'
+const READER = 'node/store/sorted/file-reader.ts'
+const TABLES = 'node/store/sorted/tables.ts'
 
 /** Deliberate bugs in the handling of damaged disks. Run them with `--mutants damage:`. */
 export const DAMAGE_MUTANTS: readonly Mutant[] = [
   // Damage never causes a wrong answer.
-  mutant('outdated row accepted', CHECKED, 'value, sealed) ? value : null', 'value, sealed) ? value : value'),
+  {
+    name: 'damage: a lookup falls through to an older run',
+    changes: [
+      { file: TABLES, from: 'lost: host.failed', to: 'lost: () => undefined' },
+      {
+        file: 'node/store/sorted/version.ts',
+        from: 'const row = this.#row.open(this.#reader.block(file, extentIn(this.#index)).bytes)',
+        to: 'let row; try { row = this.#row.open(this.#reader.block(file, extentIn(this.#index)).bytes) } catch { continue }',
+      },
+    ],
+  },
+  mutant('a block is used although the parity cannot correct it', READER, 'if (!isRight) throw', 'if (false) throw'),
+  mutant('a checksum is ignored', READER, '=== length && crc32(bytes) === checksum', '=== length'),
+  // Damage does not spread.
   mutant(
-    'row treated as absent',
-    'node/store/merged/merged-table.ts',
-    'bytes = unknownIfCorrupt(thrown)',
-    'bytes = undefined',
+    'a received file is not verified',
+    'node/store/sorted/transfer.ts',
+    'jobs.check(job, file, true)',
+    'Promise.resolve()',
   ),
-  mutant('manifest trusted without its summary', 'node/store/checked/loading.ts', ' && listed.summary === summary', ''),
-  // Damage is local.
-  mutant(
-    'one bad row prevents the repair of a block',
-    'node/store/checked/reconcile.ts',
-    'if (wonByRows === null)',
-    'if (wonByRows?.length !== disputes.size)',
-  ),
-  mutant('serving a bad row stops the node', 'node/engine-storage.ts', '!isDamage(error) && ', ''),
-  mutant('stuck member awaited forever', REPAIR, 'unserved.tick - since >= STUCK_TICKS', 'false'),
-  // A damaged node does not lead while a sound node can.
-  mutant(
-    'leader stays',
-    'node/core/rotation.ts',
-    'isLeaving(step, phase) || state.isDamaged',
-    'isLeaving(step, phase)',
-  ),
+  // A damaged node stops.
+  mutant('a merge or check that finds damage only warns', TABLES, "thrown.code === 'corrupt'", 'false'),
   // The last copy is never discarded.
-  mutant('rebuild confirmed by one member', POLL, '>= majority(this.#config)', '>= 1'),
-  mutant('rebuild confirmed by damaged members', POLL, 'if (isDamaged !== true) ', ''),
+  mutant('rebuild confirmed by one member', 'node/peer/rebuild-poll.ts', '>= majority(this.#config)', '>= 1'),
   // A node that has lost acknowledged state does not vote.
   mutant('sync mark ignored', 'node/store/wal/segments.ts', 'if (synced > sequence)', 'if (false)'),
   mutant('witness ignored', 'node/engine/continuity.ts', 'standing.witnessed > progress', 'false'),
-  // The readable data can be backed up.
-  mutant('backup omits a row silently', 'node/store/transfer/snapshot.ts', 'onDamaged(textOf(key))', 'undefined'),
-  // A repair restores the current content of a row.
-  mutant('row replaced by an older write', 'node/store/merged/entries.ts', 'if (isNewest) return', 'return'),
-  mutant('repair without later decrees', REPAIR, 'decrees.push({ slot, decree })', ''),
-  mutant(
-    'copies with gaps never combined',
-    REPAIR,
-    'this.#use({ copies: [copies.reduce(mergeCopies)], revision, upTo, floor }, state)',
-    '',
-  ),
-  mutant(
-    'copies of half of the members always suffice',
-    REPAIR,
-    'sources.length < majority(state.config) &&',
-    'false &&',
-  ),
-  mutant('any copy counts as exact', 'node/store/checked/damage.ts', 'rows.isCopy(key, bytes)', 'bytes.length > 0'),
 ]
 
 function mutant(name: string, file: string, from: string, to: string): Mutant {

@@ -5,7 +5,6 @@ import { OVERDUE_MS } from '../../node/exec/expiry/overdue-keys.ts'
 import type { Request, Response } from '../../node/exec/index.ts'
 import { decodeResult } from '../../node/exec/sessions/result-encoding.ts'
 import { withScopedSession } from '../../node/exec/sessions/scoped-session.ts'
-import { unlessLost } from '../../node/store/errors.ts'
 import { decodePatch, encodePatch, type Patch, type PatchEntry, type ReadView } from '../../node/store/index.ts'
 import { isIndexKey, isModuleKey } from '../../proto/wire/entries-format.ts'
 import { VISIBLE_MS_MAX } from '../workload/expiry-backlog.ts'
@@ -54,8 +53,6 @@ export class Decrees {
   restore: RestoreTruth | null = null
   readonly modules = new ModuleTruth()
   readonly indexes: IndexTruth
-  /** The sessions that may expire early, because a fault has damaged all their current copies. */
-  readonly lostSessions = new Set<string>()
   readonly #access = new AccessTruth()
   readonly #bounds: DecreeBounds
   readonly #witness: (what: WitnessName) => void
@@ -209,11 +206,7 @@ export class Decrees {
     for (const [key, written] of this.#written) {
       const last = written.findLast(({ slot }) => slot <= complete)
       if (last === undefined) continue
-      const held = unlessLost(
-        () => view.get(key),
-        () => null,
-      )
-      if (held === null) continue
+      const held = view.get(key)
       const isDeletedLater = written.some(({ slot, isDelete }) => slot > complete && isDelete)
       const isRight = held === undefined ? last.isDelete || isDeletedLater : held.revision >= last.revision
       if (!isRight || (held?.revision === last.revision && last.isDelete)) {
@@ -366,9 +359,7 @@ export class Decrees {
     if (isOfKind('epoch', session)) return
     const idleMs = timeMs - (this.#touched.get(session) ?? timeMs)
     const idleMsMin = isOfKind('client', session) ? this.#bounds.sessionIdleMs : ONE_SHOT_IDLE_MS
-    if (idleMs > idleMsMin) return
-    if (!this.lostSessions.has(session)) fail(`slot ${slot} drops ${session} after ${idleMs} ms`)
-    this.#witness('lost session expired')
+    if (idleMs <= idleMsMin) fail(`slot ${slot} drops ${session} after ${idleMs} ms`)
   }
 }
 

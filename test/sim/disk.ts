@@ -1,8 +1,8 @@
-import type { FileTable } from '../../node/store/checked/checksum.ts'
 import { readState } from '../../node/store/format/node-state.ts'
+import { damageIn } from '../../node/store/index.ts'
 import { MemoryTables } from '../../node/store/memory/memory-tables.ts'
 import type { OpenStorage, Storage } from '../../node/store/storage.ts'
-import { type Row, TABLES, type Tables } from '../../node/store/tables.ts'
+import { TABLES, type Tables } from '../../node/store/tables.ts'
 import type { FileTransfer, ReceivedFile } from '../../node/store/transfer/file-transfer.ts'
 import type { LogPlace } from '../../node/store/wal/log.ts'
 import {
@@ -13,10 +13,8 @@ import {
 } from '../../node/store/wal/segments.ts'
 import type { Random } from '../support/random.ts'
 import { ReadAhead } from './catching-up.ts'
-import { type FileRows, offeredFile, receivedFile, rowsOfFile } from './file-copy.ts'
+import { type FileRows, offeredFile, receivedFile, type ScheduleWrite } from './file-copy.ts'
 import { type CrashKind, type DiskFailure, type DiskUser, type ScheduleIo, SimFiles } from './files.ts'
-import { LongReader } from './long-reader.ts'
-import { type ScheduleWrite, SimRowFile } from './row-file.ts'
 import type { Schedule } from './schedule.ts'
 import { SimSortedFiles } from './sorted-files.ts'
 import type { Witness } from './witness.ts'
@@ -33,7 +31,6 @@ export interface DiskBehavior {
 
 interface TablesCopy {
   readonly tables: MemoryTables
-  readonly rowFile: SimRowFile | null
   readonly sorted: SimSortedFiles | null
 }
 
@@ -52,10 +49,11 @@ export class SimDisk {
   readonly #witness: Witness
   /** Whether the store reports its sync time, which makes nodes avoid a slow leader. */
   isTimed = false
+  /** See `MachineOptions.hasSmallCache`. */
+  hasSmallCache = false
   readonly readAhead = new ReadAhead()
   #tables: MemoryTables
   #files: SimFiles
-  #rowFile: SimRowFile | null = null
   /** If set, it holds the rows instead of `#tables`. */
   #sorted: SimSortedFiles | null = null
   /** The commits in flight. Each function applies one commit to the tables. */
@@ -89,18 +87,9 @@ export class SimDisk {
     this.#files = new SimFiles(place, random.stream('files'))
   }
 
-  /** The data file, or null if the store uses tables without checksums. */
-  get rowFile(): SimRowFile | null {
-    return this.#rowFile
-  }
-
-  /** Makes the store use `CheckedTables`, so that rows can be damaged. The disk must be empty. */
-  useRowFile(): void {
-    this.#rowFile = new SimRowFile(this.#tables, this.#random.stream('rows'))
-  }
-
-  get isSorted(): boolean {
-    return this.#sorted !== null
+  /** Null if the tables are in memory. Those model Redis and custom storage, whose checkpoints are not atomic. */
+  get sorted(): SimSortedFiles | null {
+    return this.#sorted
   }
 
   /** Makes the store use `SortedTables`. The disk must be empty. */
@@ -137,7 +126,7 @@ export class SimDisk {
     const commit: Tables['commit'] = (changes, done) => write(() => tables.apply(changes), done)
     const files = this.#files.open(take, user, isHeld, failed)
     const storage: OpenStorage = {
-      tables: this.#rowFile?.open(write, failed, this.#longReader()) ?? {
+      tables: {
         ...tables.committedBy(rejectWrite),
         scan: this.readAhead.observe(tables),
         commit,
@@ -149,7 +138,7 @@ export class SimDisk {
         diskBytes: DISK_BYTES,
       }),
       transfer: this.#transfer(isHeld, {
-        offer: () => offeredFile(this.#rowFile?.export() ?? rowsOfFile((table) => this.#plainRows(table)), write),
+        offer: () => offeredFile(this.#tables, write),
         receive: async (bytes) => receivedFile(bytes, write, (rows) => this.#load(rows, user, write)),
       }),
       isHeld,
@@ -161,7 +150,15 @@ export class SimDisk {
     }
     const sorted = this.#sorted
     if (sorted === null) return storage
-    return sorted.open({ user, take, isHeld, failure: () => this.behavior.failure, failed }).then((tables) => ({
+    const access = {
+      user,
+      take,
+      isHeld,
+      failure: () => this.behavior.failure,
+      failed,
+      hasSmallCache: this.hasSmallCache,
+    }
+    return sorted.open(access).then((tables) => ({
       ...storage,
       tables,
       begin: () => tables.begin().then(() => sorted.onBegun()),
@@ -174,20 +171,17 @@ export class SimDisk {
   }
 
   #observed(file: ReceivedFile, sorted: SimSortedFiles, user: DiskUser): ReceivedFile {
+    const onRejected = (error: unknown): never => {
+      if (damageIn(error) !== null) this.#witness.record('damaged files rejected by their receiver')
+      throw error
+    }
+    const write: ReceivedFile['write'] = (...part) => file.write(...part).catch(onRejected)
     const open = (): ReturnType<ReceivedFile['open']> => {
       this.#reportReceived()
-      return file.open()
+      return file.open().catch(onRejected)
     }
     const install = sorted.watchInstallation(file, () => this.#installed(user))
-    return { verified: 0, write: (...part) => file.write(...part), open, install, discard: () => file.discard() }
-  }
-
-  #longReader(): LongReader {
-    return new LongReader(this.#random.stream(`long reader ${this.#generation}`), this.#witness, (failure) =>
-      this.#schedule.after(0, () => {
-        throw failure
-      }),
-    )
+    return { verified: 0, write, open, install, discard: () => file.discard() }
   }
 
   /** Tracks the transfers in progress. */
@@ -226,31 +220,18 @@ export class SimDisk {
     user.installed()
   }
 
-  #plainRows(table: FileTable): Iterable<Row> {
-    return table === 'manifest' ? [] : this.#tables.scan(table, new Uint8Array(), new Uint8Array())
-  }
-
   #load(file: FileRows, user: DiskUser, write: ScheduleWrite) {
     this.#reportReceived()
     const tables = new MemoryTables(this.place)
-    const rowFile = this.#rowFile && new SimRowFile(tables, this.#random.stream('rows'))
     const bytesOf = (text: string) => Buffer.from(text, 'latin1')
-    const rows = file.map(([table, key, value]) => ({ table, key: bytesOf(key), value: bytesOf(value) }))
-    try {
-      if (rowFile !== null) rowFile.import(rows)
-      else tables.apply(rows.flatMap(({ table, ...row }) => (table === 'manifest' ? [] : [{ table, ...row }])))
-    } catch (error) {
-      this.#witness.record('damaged data file rejected')
-      throw error
-    }
+    tables.apply(file.map(([table, key, value]) => ({ table, key: bytesOf(key), value: bytesOf(value) })))
     const commit: Tables['commit'] = (changes, done) => write(() => tables.apply(changes), done)
     const install = (): void => {
       this.#tables = tables
-      this.#rowFile = rowFile
       this.#installed(user)
     }
     return {
-      tables: rowFile?.open(write, rejectWrite, this.#longReader()) ?? { ...tables.committedBy(rejectWrite), commit },
+      tables: { ...tables.committedBy(rejectWrite), commit },
       install,
     }
   }
@@ -337,9 +318,8 @@ export class SimDisk {
     return { copy, log }
   }
 
-  #use({ tables, rowFile, sorted }: TablesCopy): void {
+  #use({ tables, sorted }: TablesCopy): void {
     this.#tables = tables
-    this.#rowFile = rowFile
     this.#sorted = sorted
   }
 
@@ -350,8 +330,7 @@ export class SimDisk {
       tables.apply([...snapshot.rows(table, new Uint8Array())].map((row) => ({ table, ...row })))
     }
     snapshot.release()
-    const rowFile = this.#rowFile && new SimRowFile(tables, this.#random.stream('rows'), this.#rowFile)
-    return { tables, rowFile, sorted: this.#sorted?.copy() ?? null }
+    return { tables, sorted: this.#sorted?.copy() ?? null }
   }
 
   /** Copies the disk, like a snapshot of a virtual machine. Returns a function that reverts the disk to the copy. */
@@ -364,7 +343,7 @@ export class SimDisk {
     }
   }
 
-  /** A read-only view of the disk as it would be after a power cut, without the damage injected into rows. */
+  /** A read-only view of the disk as it would be after a power cut, without the damage injected into sorted files. */
   durable(): { readonly tables: Tables; readonly files: SegmentFiles } {
     const tables = this.#sorted?.durable() ?? this.#tables.committedBy(rejectWrite)
     return { tables, files: this.#files.durable(rejectWrite) }
@@ -396,7 +375,6 @@ export class SimDisk {
     this.crash('power')
     this.#isDeleted = false
     this.#tables = new MemoryTables(this.place)
-    if (this.#rowFile !== null) this.useRowFile()
     if (this.#sorted !== null) this.useSortedFiles()
     this.#files = new SimFiles(this.place, this.#random.stream('files again'))
   }

@@ -1,31 +1,31 @@
 // The simulated transfer of a data file to a new node, and the faults that disturb it.
 import type { MemberRequest } from '../../node/engine/members.ts'
-import { FILE_TABLES, type FileTable } from '../../node/store/checked/checksum.ts'
-import type { Tables } from '../../node/store/tables.ts'
+import { TABLES, type Table, type Tables } from '../../node/store/tables.ts'
 import type { OfferedFile, ReceivedFile } from '../../node/store/transfer/file-transfer.ts'
+import { damageFile, mayLoseStore } from './damage-faults.ts'
 import { Failure } from './failure.ts'
 import type { Fault } from './faults.ts'
 import type { Machine } from './machine.ts'
 import { isMember, leaderOf } from './member-faults.ts'
-import type { ScheduleWrite } from './row-file.ts'
 import { SlowLink } from './slow-link.ts'
 
 /** A data file's rows. Keys and values have one character per byte. */
-export type FileRows = readonly (readonly [table: FileTable, key: string, value: string])[]
+export type FileRows = readonly (readonly [table: Table, key: string, value: string])[]
 
-export function rowsOfFile(rowsOf: (table: FileTable) => Iterable<{ key: Uint8Array; value: Uint8Array }>): FileRows {
-  const text = (bytes: Uint8Array) => Buffer.from(bytes).toString('latin1')
-  return FILE_TABLES.flatMap((table) =>
-    Array.from(rowsOf(table), (row) => [table, text(row.key), text(row.value)] as const),
-  )
-}
+/** Simulates a write. `land` is called if the write reaches the disk, and `done` if the process is still running. */
+export type ScheduleWrite = (land: () => void, done: (failure: unknown) => void) => void
 
 /** Performs a disk operation, which a crash can cut off. */
 function io(write: ScheduleWrite, land: () => void = () => undefined): Promise<void> {
   return new Promise((resolve, reject) => write(land, (failure) => (failure === null ? resolve() : reject(failure))))
 }
 
-export function offeredFile(rows: FileRows, write: ScheduleWrite): OfferedFile {
+export function offeredFile(tables: Pick<Tables, 'scan'>, write: ScheduleWrite): OfferedFile {
+  const all = new Uint8Array()
+  const text = (bytes: Uint8Array) => Buffer.from(bytes).toString('latin1')
+  const rows: FileRows = TABLES.flatMap((table) =>
+    Array.from(tables.scan(table, all, all), (row) => [table, text(row.key), text(row.value)] as const),
+  )
   const file = Buffer.from(JSON.stringify(rows))
   return {
     bytes: file.length,
@@ -104,6 +104,31 @@ export const COPY_DISTURBED: Fault = {
       else if (choice === 3) added.disk.onReceived = () => restart(added, 12)
     }
     schedule.pollUntil(() => added.disk.isReceiving, 3_000, disturb)
+    return true
+  },
+}
+
+/**
+ * Like `COPY_DISTURBED`, but also damages the files that a member has just offered. Earlier damage would stop the member
+ * in the checkpoint for its offer. An addition takes no copy of the data away, so the cluster can still lose one member.
+ */
+export const SOURCE_DAMAGED: Fault = {
+  name: 'source of a copy damaged',
+  strike: (world, random) => {
+    const { machines, schedule, truth } = world
+    const members = machines.filter(({ isRemoved }) => !isRemoved)
+    if (members.length > world.addresses.length || !members.every((member) => mayLoseStore(world, member))) return false
+    if (!COPY_DISTURBED.strike(world, random)) return false
+    const findSource = () => members.find(({ disk }) => disk.offers > 0)
+    schedule.pollUntil(
+      () => findSource() !== undefined,
+      1_000,
+      () => {
+        const source = findSource()
+        const isSound = world.isSoundWithout([]) && truth.lostMembers.length === 0
+        if (source !== undefined && isSound && world.isStorm) damageFile(world, source, random)
+      },
+    )
     return true
   },
 }

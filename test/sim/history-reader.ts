@@ -137,7 +137,7 @@ export class HistoryReader {
         ({ key, value, owner, ...rest }) =>
           [key, { ...rest, value: value ? trustedValue(value) : null, owner: owner || key }] as const,
       )
-      this.#check(machine, query, response.revision, { ...rows, entries, bytes: 0 }, true)
+      this.#check(machine, query, response.revision, { ...rows, entries, bytes: 0 })
       const shown = new Set(entries.map(([key]) => key))
       if (this.#checksExpiry) this.#checkExpiry(machine, (key) => shown.has(key), rows.revision, askedMs)
       if (entries.length > 0) witness.record('range read by the executor')
@@ -156,7 +156,7 @@ export class HistoryReader {
       throw new Failure('history', `a read failed: ${message}`)
   }
 
-  #check({ name }: Machine, query: RowsQuery, revisionMin: number, page: Page, mayGuess = false): void {
+  #check({ name }: Machine, query: RowsQuery, revisionMin: number, page: Page): void {
     const { watches } = this.#world.truth
     const fail = (what: string): never => {
       throw new Failure('history', `${name} at revision ${page.revision} ${what}; asked for ${JSON.stringify(query)}`)
@@ -169,9 +169,7 @@ export class HistoryReader {
     const found = page.entries.map(([key, entry]) => [key, textOf(entry)])
     const expected = all.slice(0, query.limit)
     if (!isDeepStrictEqual(found, expected)) fail(`returned ${found.join('; ')} instead of ${expected.join('; ')}`)
-    // The executor does not wait for a damaged row after a full page, although the row could be a tombstone.
-    const isGuess = mayGuess && page.more && found.length === query.limit
-    if (!isGuess && page.more !== all.length > query.limit) fail(`returned more: ${page.more}`)
+    if (page.more !== all.length > query.limit) fail(`returned more: ${page.more}`)
     if (query.count && page.count !== all.length) fail(`counted ${page.count} keys instead of ${all.length}`)
     const isMarked = (key: string) => state.get(key)?.split(' ')[2] === String(BEING_DELETED_EXPIRY)
     if (page.entries.some(([key, { owner = key }]) => isMarked(owner))) fail('showed a half-deleted owner')

@@ -1,28 +1,11 @@
 import type { NodeId } from '../../node/core/index.ts'
 import { type PeerMessage, RebuildPoll } from '../../node/peer/index.ts'
-import { FILE_TABLES, type FileTable } from '../../node/store/checked/checksum.ts'
-import { StoreError } from '../../node/store/errors.ts'
-import { cursorOf } from '../../node/store/format/cursor.ts'
-import { TABLES, textOf } from '../../node/store/tables.ts'
+import { damageIn } from '../../node/store/index.ts'
 import { Failure } from './failure.ts'
 import type { Machine } from './machine.ts'
 import type { World } from './world.ts'
 
 const POLL_ROUND_MS = 250
-/** The key of the accepted decree in the table `journal`. */
-const ACCEPTED_KEY = '\0'
-
-/** Whether damage to a row can prevent the store from opening. */
-export function isVital(table: FileTable, key: string): boolean {
-  return table === 'state' || table === 'manifest' || (table === 'journal' && key === ACCEPTED_KEY)
-}
-
-/** Returns the cursor of the entry or session that a row belongs to, or null if the row is not replicated. */
-export function recordOf(table: FileTable, latin1Key: string): string | null {
-  const key = textOf(Buffer.from(latin1Key, 'latin1'))
-  if (table === 'entries' || table === 'deletedEntries') return cursorOf({ table: 'entries', key })
-  return table === 'sessions' || table === 'deletedSessions' ? cursorOf({ table: 'sessions', key }) : null
-}
 
 /** The ways in which a whole disk becomes unusable. */
 type Loss =
@@ -34,22 +17,15 @@ type Loss =
 
 /** Tracks the damage on one machine's disk, checks how the node reacts, and rebuilds the node if its store is corrupt. */
 export class MachineDamage {
-  /** Whether other nodes' copies of rows are dropped on arrival, which keeps the node's damage unrepaired. */
+  /** Whether the chunks of snapshots are dropped on arrival. */
   losesCopies = false
-  /** Like `losesCopies`, but only for the copies that come from these machines. */
+  /** Like `losesCopies`, but only for the chunks that come from these machines. */
   losesCopiesFrom: readonly Machine[] = []
-  /** The extra delay of other nodes' copies of rows, in ms. More decrees are chosen while a copy is in transit. */
-  copyDelayMs = 0
-  /** Whether to check the node's rows as soon as the node has no gap in its merged slots. */
-  isCheckDue = false
   readonly #machine: Machine
   readonly #world: World
-  readonly #delayed = new WeakSet<PeerMessage>()
   #loss: Loss | null = null
-  /** The current process's poll, and the nodes that had no damage when they responded to it. */
+  /** The current process's poll, and the nodes that have responded to it. */
   #rebuild: { readonly id: NodeId; readonly poll: RebuildPoll; readonly sound: Set<NodeId> } | null = null
-  /** The number of damaged rows that the node knew of at the previous `checkRepairs`. */
-  #knownCount = 0
 
   constructor(machine: Machine, world: World) {
     this.#machine = machine
@@ -60,34 +36,14 @@ export class MachineDamage {
     return this.#loss !== null
   }
 
-  /** Whether the node needs a rebuild, or may need one after its next restart. */
+  /** Whether a file is damaged. Checkers must not read the node's store then, because that would reveal the damage to it. */
+  get hasDamagedFile(): boolean {
+    return this.#machine.disk.sorted?.isDamaged === true
+  }
+
+  /** Whether the node needs a rebuild, or will need one unless a merge first deletes its damaged file. */
   get isEndangered(): boolean {
-    const file = this.#machine.disk.rowFile
-    if (this.isLost || file === null) return this.isLost
-    return (
-      file.hasResurrected('manifest') ||
-      FILE_TABLES.some((table) => file.unreadable(table).some((key) => isVital(table, key)))
-    )
-  }
-
-  /** The cursors of the entries and sessions that the node cannot read now, or could not read after a restart. */
-  records(): ReadonlySet<string> {
-    const { disk, store } = this.#machine
-    const records = new Set(store?.merged.damage.rows())
-    for (const table of TABLES) {
-      for (const key of [...(disk.rowFile?.unreadable(table) ?? []), ...(disk.rowFile?.blank(table) ?? [])]) {
-        const record = recordOf(table, key)
-        if (record !== null) records.add(record)
-      }
-    }
-    return records
-  }
-
-  /** Whether all rows are readable again. Rows that should not exist may remain, because the manifest hides them. */
-  get isRepaired(): boolean {
-    const { engine, disk } = this.#machine
-    if (this.isEndangered || engine?.isDamaged !== false || this.records().size > 0) return false
-    return TABLES.every((table) => (disk.rowFile?.unreadable(table).length ?? 0) === 0)
+    return this.isLost || this.hasDamagedFile
   }
 
   recordLoss(loss: Loss): void {
@@ -108,14 +64,11 @@ export class MachineDamage {
   }
 
   onOpened(): void {
-    if (this.#machine.disk.rowFile?.hasUnrelatedFaults === true)
-      this.#world.witness.record('manifest repaired beside a damaged row')
     if (this.#loss?.type === 'log tail') this.#fail('started although its log has lost synced frames')
   }
 
   onExit(): void {
     this.#rebuild = null
-    this.#knownCount = 0
   }
 
   onWiped(): void {
@@ -124,16 +77,17 @@ export class MachineDamage {
 
   /** Restarts the node for a rebuild if the injected damage justifies `error`. Otherwise returns false. */
   handleError(error: unknown): boolean {
-    if (!(error instanceof StoreError && error.code === 'corrupt' && this.isEndangered)) return false
+    const message = damageIn(error)
+    if (message === null || !this.isEndangered) return false
     const { witness, schedule } = this.#world
     const machine = this.#machine
-    // A running node holds its vital rows in memory, so their damage is no reason to stop.
-    if (machine.store !== null && !this.isReverted) return false
-    if (error.message.includes('contradict its manifest') && machine.disk.rowFile?.hasUnrelatedFaults === true)
-      this.#fail('could not start because of unrelated faults')
-    this.#world.note(`${machine.name} is corrupt: ${error.message}`)
-    if (error.message.includes('was synced up to')) witness.record('lost log tail detected by the sync mark')
-    if (machine.store !== null) witness.record('reverted disk detected by a peer')
+    this.#world.note(`${machine.name} is corrupt: ${message}`)
+    if (message.includes('was synced up to')) witness.record('lost log tail detected by the sync mark')
+    if (this.isReverted && machine.store !== null) witness.record('reverted disk detected by a peer')
+    if (!this.isLost) {
+      const role = machine.engine === null ? 'starting node' : machine.leads ? 'leader' : 'follower'
+      witness.record(`damaged file stopped a ${role}`)
+    }
     this.recordLoss({ type: 'detected' })
     machine.crash('kill')
     schedule.after(1, () => machine.start())
@@ -159,10 +113,9 @@ export class MachineDamage {
     ask(0)
   }
 
-  /** Called when a node sends a message to this machine. `damagedRows` is the number that the sender knows of. */
-  onSent(message: PeerMessage, damagedRows: number): void {
-    if (message.type !== 'form' || message.form.to !== this.#rebuild?.id) return
-    if (damagedRows === 0) this.#rebuild.sound.add(message.form.from)
+  /** Called when a node sends a message to this machine. */
+  onSent(message: PeerMessage): void {
+    if (message.type === 'form' && message.form.to === this.#rebuild?.id) this.#rebuild.sound.add(message.form.from)
   }
 
   /** Returns true if the message was handled or dropped, and false if it is for the engine. */
@@ -173,12 +126,12 @@ export class MachineDamage {
         ...[message.form.formed, this.#world.truth.config].map((one) => one?.members.length ?? 0),
       )
       if (size <= members / 2) this.#fail(`discarded its data when ${size} of ${members} members had confirmed`)
-      this.#world.witness.record('corrupt node rebuilt')
+      this.#world.witness.record(this.hasDamagedFile ? 'node with a damaged file rebuilt' : 'corrupt node rebuilt')
       this.#machine.wipe()
       this.#machine.start()
       return true
     }
-    if (this.#loss?.type !== 'reverted') return this.#holdsBack(from, message)
+    if (this.#loss?.type !== 'reverted') return this.#isLostCopy(from, message)
     // A reverted disk is undetectable without a witness, so only witnesses may reach the node.
     const { engine, identity } = this.#machine
     if (engine === null || message.type !== 'core' || message.message.to !== identity) return true
@@ -188,31 +141,9 @@ export class MachineDamage {
     return true
   }
 
-  /** Drops or delays a message that contains copies of rows. Returns false if the message is due now. */
-  #holdsBack(from: string, message: PeerMessage): boolean {
+  #isLostCopy(from: string, message: PeerMessage): boolean {
     if (message.type !== 'core' || !('chunk' in message.message.body)) return false
-    if (this.losesCopiesFrom.some(({ name }) => name === from)) return true
-    if (this.losesCopies || this.copyDelayMs === 0 || this.#delayed.has(message)) return this.losesCopies
-    this.#delayed.add(message)
-    this.#world.schedule.after(this.copyDelayMs, () => this.#machine.receive(from, message))
-    return true
-  }
-
-  /** Checks the rows soon after a repair, because a later write could hide a wrong one. */
-  checkRepairs(): void {
-    const { store, engine, name } = this.#machine
-    if (store === null || engine?.core == null || this.isLost) return
-    const { count } = store.merged.damage
-    const before = this.#knownCount
-    this.#knownCount = count
-    if (count > before) this.#world.witness.record('damaged row detected')
-    if (count < before) this.#world.witness.record('damaged row replaced on a running node')
-    this.isCheckDue ||= count < before
-    const { complete, applied } = engine.core.state.marks
-    if (!this.isCheckDue || complete < applied) return
-    this.isCheckDue = false
-    this.#world.truth.checkSessions(name, complete, store.view)
-    this.#world.truth.decrees.checkComplete(name, complete, store.view)
+    return this.losesCopies || this.losesCopiesFrom.some(({ name }) => name === from)
   }
 
   #fail(what: string): void {

@@ -13,7 +13,7 @@ import type { EventLoop } from '../../node/shared/event-loop.ts'
 import { TICK_MS } from '../../node/shared/tick.ts'
 import { type CheckpointerOptions, recover } from '../../node/store/checkpointer.ts'
 import { type DurableStore, type DurableStoreOptions, openStore } from '../../node/store/durable-store.ts'
-import { RewrittenError, unlessLost, WriteError } from '../../node/store/errors.ts'
+import { RewrittenError, WriteError } from '../../node/store/errors.ts'
 import type { StateOverlay } from '../../node/store/state-overlay.ts'
 import type { ReadView } from '../../node/store/store.ts'
 import { runToCompletion } from '../../node/store/tables.ts'
@@ -80,10 +80,10 @@ export interface MachineOptions {
   readonly isForwarding: boolean
   /** Whether the node defers its ticks while it is idle. */
   readonly isResting: boolean
-  /** Whether the store verifies its rows, so that faults may damage them. Default false. */
-  readonly isChecked?: boolean
-  /** Whether the store uses the real engine of sorted files, unless `isChecked` is set. Default false. */
+  /** Whether the store uses the real engine of sorted files. Default false. */
   readonly isSorted?: boolean
+  /** Whether that engine caches only a few blocks, so that reads find damage before a merge does. Default false. */
+  readonly hasSmallCache?: boolean
 }
 
 /** Typical time to read a snapshot chunk, in ms. */
@@ -167,8 +167,8 @@ export class Machine {
       () => world.sampleClocks(),
     )
     this.disk = new SimDisk(name, world.schedule, random.stream('disk'), options.store, world.witness)
-    if (options.isChecked === true) this.disk.useRowFile()
-    else if (options.isSorted === true) this.disk.useSortedFiles()
+    this.disk.hasSmallCache = options.hasSmallCache === true
+    if (options.isSorted === true) this.disk.useSortedFiles()
     this.damage = new MachineDamage(this, world)
   }
 
@@ -301,7 +301,7 @@ export class Machine {
    */
   takeOver(peers: readonly Machine[]): void {
     if (this.#engine === null || this.#shadow !== null || this.#pausedActions !== null || this.disk.isDeleted) return
-    if (this.damage.isLost) return
+    if (this.damage.isEndangered) return
     this.#note(`is taken over; the old process still reaches ${peers.map(({ name }) => name).join(' ')}`)
     const engine = this.#engine
     const generation = this.#generation
@@ -351,7 +351,7 @@ export class Machine {
 
   /** Deletes the files of the running process. */
   deleteFiles(): void {
-    if (this.#store === null || this.#isStopping || this.damage.isLost) return
+    if (this.#store === null || this.#isStopping || this.damage.isEndangered) return
     this.#note('has its files deleted')
     this.disk.deleteFiles()
   }
@@ -379,11 +379,10 @@ export class Machine {
       ticker?.catchUp()
       if (this.#engine === null) return
       this.#note(`hears ${from}: ${formatMessage(message)}`)
-      if (message.type === 'core' && this.#store !== null) {
+      if (message.type === 'core' && this.#store !== null && !this.damage.hasDamagedFile) {
         this.#world.witness.delivered(this.#engine, this.#store.view, message.message, this.#options.core)
       }
       deliverChecked(this.name, this.#engine, message, this.#store?.isBacklogged === true, this.#world)
-      this.damage.checkRepairs()
       ticker?.rest()
     })
   }
@@ -535,10 +534,7 @@ export class Machine {
     const view = this.#store?.view
     if (view === undefined) return false
     // Scan the entries instead of the expiry index, because a bug could leave a key out of the index.
-    return unlessLost(
-      () => [...view.scan('lease ', '')].some(([, { expiresMs = 0 }]) => expiresMs <= view.timeMs),
-      () => false,
-    )
+    return [...view.scan('lease ', '')].some(([, { expiresMs = 0 }]) => expiresMs <= view.timeMs)
   }
 
   /** Hash of the durable entries and sessions. */
@@ -581,8 +577,6 @@ export class Machine {
         this.#note('has installed a data file')
         this.#world.witness.record('data file installed')
         this.#world.checkSoon(() => {
-          if (this.disk.rowFile?.hasGarbledRow === true)
-            throw new Failure('damage', `${this.name} copied a damaged row`)
           const { restored, view } = this.#durable()
           this.#world.truth.recordInstalled(this.#identity ?? '', restored, view)
         })
@@ -592,7 +586,11 @@ export class Machine {
       ...this.#options.store,
       newStoreId: () => Uint8Array.from({ length: 16 }, () => this.#random.below(256)),
       saveAgainMs: SAVE_RETRY_MS,
-      onDeleted: (why: unknown) => this.#note(`saves its data${why === null ? '' : ` later: ${why}`}`),
+      onDeleted: (why: unknown) => {
+        this.#note(`saves its data${why === null ? '' : ` later: ${why}`}`)
+        if (why instanceof Error && isInjected(why.cause))
+          this.#world.witness.record('commit failed while deleted files were saved')
+      },
     }
     return openStore(storage, options, loop)
   }
@@ -640,7 +638,8 @@ export class Machine {
       write: (writes, durable, isDeferred) => {
         if (generation === this.#generation) this.#unwritten.push({ id, writes, view: store.view })
         storage.write(writes, () => this.#ifAlive(generation, durable), isDeferred)
-        if (this.engine?.core?.state.syncMark === null) checkPendingSessions(store, writes, this.#world)
+        if (this.engine?.core?.state.syncMark === null && !this.damage.hasDamagedFile)
+          checkPendingSessions(store, writes, this.#world)
         if (store.checkpointer.overlay.isUnsettled) this.#world.witness.record('patch merge deferred')
         if (store.checkpointer.isResting) this.#world.witness.record('write while a checkpoint rested')
         if (store.checkpointer.overlay.cacheHits > 0) this.#world.witness.record('row read from the cache')
@@ -656,11 +655,10 @@ export class Machine {
       syncMs: () => storage.syncMs?.() ?? 0,
       serve: (request, isUrgent, done) => {
         const serve = (): void => {
-          if (store.merged.damage.integrity === undefined)
-            this.disk.readAhead.check(store, request.cursor.slice(1), this.#world)
+          if (this.disk.sorted === null) this.disk.readAhead.check(store, request.cursor.slice(1), this.#world)
           // The check reads all rows, which is too slow to repeat for each chunk of sorted files.
-          const isCheckDue = !this.disk.isSorted || request.cursor === ''
-          if (isCheckDue && this.damage.records().size === 0) checkChangedKeys(store, request.after, this.#world)
+          const isCheckDue = this.disk.sorted === null || request.cursor === ''
+          if (isCheckDue && !this.damage.hasDamagedFile) checkChangedKeys(store, request.after, this.#world)
           storage.serve(request, isUrgent, alive(done))
         }
         this.#world.schedule.after(this.serveMs, () => this.#ifAlive(generation, serve))
@@ -704,7 +702,8 @@ export class Machine {
     const hasFloor = written.some(({ writes }) => writes.some((write) => write.type === 'marks' && write.floor > 0))
     if (hasFloor) witness.record('tombstones dropped')
     this.#world.checkSoon(() => {
-      for (const { id, writes, view } of written) truth.recordDurable(id, writes, view)
+      for (const { id, writes, view } of written)
+        truth.recordDurable(id, writes, this.damage.hasDamagedFile ? null : view)
       const [first] = written
       if (first === undefined || !this.#random.chance(RECOVERY_CHECK_PROBABILITY)) return
       truth.checkRestored(first.id, this.#durable().restored)
@@ -720,8 +719,7 @@ export class Machine {
     const generation = this.#generation
     this.#identity = id
     this.#world.truth.epochs.started(id, restored.promised)
-    // The check reads every entry, so it would reveal the damage to the node.
-    if (this.damage.records().size === 0) {
+    if (!this.damage.hasDamagedFile) {
       this.#world.checkSoon(() => this.#world.truth.decrees.checkExpiryIndex(this.name, view))
       checkChangedKeys(store, null, this.#world)
     }
@@ -757,7 +755,7 @@ export class Machine {
           )
             return
           if (message.type === 'core') this.#sent(message.message)
-          receiver.damage.onSent(message, merged.damage.count)
+          receiver.damage.onSent(message)
           const send = () => network.send(this.name, receiver.name, () => receiver.receive(this.name, message))
           if (receiver.slowLink === null) send()
           else receiver.slowLink.carry(message, send)
@@ -833,7 +831,6 @@ export class Machine {
       if (this.#waiting > 0 && this.#engine?.executor.isAwaitingExpiry === true)
         this.#world.witness.record('requests waited for expiry to catch up')
       this.#checkComparison()
-      this.damage.checkRepairs()
       schedule.after(TICK_MS / clockRate, tick)
     }
     schedule.after((this.#random.fraction() * TICK_MS) / clockRate, tick)

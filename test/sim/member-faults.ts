@@ -1,6 +1,5 @@
 import type { Random } from '../support/random.ts'
 import type { Fault } from './faults.ts'
-import { canRepairWithout } from './good-copies.ts'
 import type { Machine } from './machine.ts'
 import type { World } from './world.ts'
 
@@ -134,7 +133,7 @@ export const MEMBER_FAULTS: readonly Fault[] = [
       }
       const { identity, address } = waiting
       const replaces = random.pick(config.members).address
-      if (identity === null || !canRepairWithout(world, [world.machineAt(replaces)])) return false
+      if (identity === null || !world.isSoundWithout([world.machineAt(replaces)])) return false
       const response = leader.engine.changeMembers({ type: 'add', member: { id: identity, address }, replaces })
       return response.type === 'accepted'
     },
@@ -147,7 +146,7 @@ export const MEMBER_FAULTS: readonly Fault[] = [
       if (leader?.engine == null || config === null || config.members.length <= 2 || lostMembers.length > 0)
         return false
       const { id, address } = random.pick(config.members)
-      if (!canRepairWithout(world, [world.machineAt(address)])) return false
+      if (!world.isSoundWithout([world.machineAt(address)])) return false
       const response = leader.engine.changeMembers({ type: 'remove', address })
       if (response.type !== 'accepted') return false
       if (id === leader.identity) world.witness.record('leader removed')

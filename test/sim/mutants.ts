@@ -246,7 +246,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'rows missing from a whole snapshot are kept',
     'node/store/merged/merged-table.ts',
-    '      else this.set(key, this.kind.dead(row), row)\n',
+    '    for (const [key, row] of absent) this.set(key, this.kind.dead(row), row)\n',
     '',
   ),
   mutant(
@@ -430,6 +430,18 @@ export const MUTANTS: readonly Mutant[] = [
     '    onDeleted(null)',
   ),
   mutant(
+    'deleted files: a failed commit is never repeated',
+    'node/store/deletion-recovery.ts',
+    'this.#pendingRetries.push(again)',
+    '',
+  ),
+  mutant(
+    'deleted files: an attempt waits for a failed commit',
+    'node/store/deletion-recovery.ts',
+    'this.#abandon?.(new Error(reasonOf(thrown), { cause: thrown }))',
+    '',
+  ),
+  mutant(
     'a vote overtakes a deferred record',
     'node/store/checkpointer.ts',
     'this.#queuedWrites.push({ record, durable })',
@@ -561,12 +573,7 @@ export const MUTANTS: readonly Mutant[] = [
     'building.timeMs = this.#timeMs(building.timeMs)',
     'building.timeMs = this.#host.clockMs() ?? 0',
   ),
-  mutant(
-    'sessions in use are dropped',
-    'node/exec/expiry/session-expiry.ts',
-    ': hasPendingChanges(layers, id)',
-    ': false',
-  ),
+  mutant('sessions in use are dropped', 'node/exec/expiry/session-expiry.ts', ' || hasPendingChanges(layers, id)', ''),
   mutant(
     '|| ignores its left side',
     'lang/compile/operators.ts',

@@ -9,13 +9,7 @@ const CHECKED_SLOT = 20
  * Checks that a session reflects a decree immediately after the write, while its patch is still pending. Clients rarely
  * notice a failure, because a leader finishes merging before it executes a request.
  */
-export function checkPendingSessions(
-  { view, merged }: Store,
-  writes: Parameters<Store['write']>[0],
-  world: World,
-): void {
-  // Reading a damaged row would start its repair.
-  if (merged.damage.integrity !== undefined) return
+export function checkPendingSessions({ view }: Store, writes: Parameters<Store['write']>[0], world: World): void {
   for (const write of writes) {
     if (write.type !== 'merge' || write.slot !== CHECKED_SLOT) continue
     for (const id of decodePatch(write.decree.body).sessions.keys()) {

@@ -70,12 +70,6 @@ export const REGRESSIONS: readonly Regression[] = [
     nodes: 3,
   },
   {
-    bug: 'a lagging member could never catch up, because every current copy of a session was damaged',
-    witness: 'lost session expired',
-    seed: 556,
-    nodes: 3,
-  },
-  {
     bug: 'a node kept voting with an older copy of its disk',
     witness: 'reverted disk detected by a peer',
     seed: 10_731_500_150,

@@ -7,9 +7,7 @@ import { type Count, type ObservedResult, WORKLOADS, type Workload, type Workloa
 import { ownersWorkload } from '../workload/owners.ts'
 import { Client } from './client.ts'
 import { CostlyCallers } from './costly-callers.ts'
-import { damageLeader } from './damaged-leader.ts'
 import { Failure } from './failure.ts'
-import { canRepairWithout } from './good-copies.ts'
 import { HistoryReader } from './history-reader.ts'
 import { IndexUsers } from './index-users.ts'
 import { LiveUsers } from './live-users.ts'
@@ -83,9 +81,10 @@ const POSTPONING_SEED_ENDINGS = [
 const COSTLY_SEED_ENDINGS = [12, 16, 39, 48, 62, 64, 70, 75, 81, 90, 92, 93, 96]
 /** Likewise for the seeds in which nodes compare their disks. Those with the first ending have a dedicated scenario. */
 const TIMED_DISK_SEED_ENDINGS = [28, 12, 16, 32, 40, 48, 62, 64, 68, 70, 73, 75, 81, 84, 88]
-/** Likewise for the seeds whose nodes store sorted files. All seeds from `SORTED_SEED_MIN` on do so too. */
+/** Likewise for the seeds whose nodes store sorted files. From `SORTED_SEED_MIN` on, a random share does so too. */
 const SORTED_SEED_ENDINGS = [3, 11, 12, 16, 38, 39, 40, 48, 64, 68, 73, 75, 81, 84, 88, 90, 91, 93, 96]
 const SORTED_SEED_MIN = 2_000_000_000
+const SORTED_SHARE = 0.7
 const RECORDED_SEED_MAX = 1_000_000
 
 /**
@@ -138,8 +137,16 @@ class Run {
     const usual = READ_STREAK_SEED_ENDINGS.includes(seed % 100) ? swarm : withUnlimitedReadStreaks(swarm)
     this.#swarm = seed % 100 === TIMED_DISK_SEED_ENDINGS[0] ? withSlowLeaderDisk(usual, seed % 200 > 100) : usual
     const { machine, bounds, clientOptions, clients, network, commitMs } = this.#swarm
-    const isSorted = seed % VARIANT_STEP >= SORTED_SEED_MIN || SORTED_SEED_ENDINGS.includes(seed % 100)
-    this.#world = new World(seed, size, bounds, (random) => ({ ...machine(random), isSorted }), trace)
+    const isSorted =
+      (seed % VARIANT_STEP >= SORTED_SEED_MIN && random.stream('tables').chance(SORTED_SHARE)) ||
+      SORTED_SEED_ENDINGS.includes(seed % 100)
+    this.#world = new World(
+      seed,
+      size,
+      bounds,
+      (random) => ({ ...machine(random), ...(isSorted && { isSorted }) }),
+      trace,
+    )
     Object.assign(this.#world.network.behavior, network)
     for (let n = 0; n < this.#swarm.lossyPaths; n += 1) {
       const from = this.#random.pick(this.#world.machines)
@@ -360,7 +367,8 @@ class Run {
       () => !machines.some(({ isRunning, disk }) => isRunning && disk.isDeleted),
     )
     await this.#readAll()
-    if (this.#world.hasDamage) await this.#checkRepair()
+    const isRebuilt = () => remainingMachines(machines, truth).every(({ damage }) => !damage.isEndangered)
+    await this.#await('every damaged node has stopped, and has been rebuilt', isRebuilt)
     await this.#await('every copy of a request is answered', () => machines.every(({ waiting }) => waiting === 0))
     await this.#await('expired keys are deleted', () => !machines.some(({ hasOverdueKeys }) => hasOverdueKeys))
     // Wait until the nodes and the watchers are all up to date at the same moment. Separate waits would not be enough,
@@ -398,19 +406,6 @@ class Run {
     return this.#readAll()
   }
 
-  async #checkRepair(): Promise<void> {
-    const { machines, truth } = this.#world
-    // A running node only looks up the blocks that its manifest lists, so a surplus block is found at the next start.
-    for (const machine of machines) if (machine.disk.rowFile?.hasResurrected('manifest') === true) machine.crash()
-    const isRepaired = () =>
-      hasConverged(machines, truth) && remainingMachines(machines, truth).every(({ damage }) => damage.isRepaired)
-    await this.#await('all damage is repaired', isRepaired)
-    const random = this.#random.stream('damaged leader')
-    if (random.chance(0.5)) return
-    for (const [what, isDone] of damageLeader(this.#world, random)) await this.#await(what, isDone)
-    await this.#await('the former leader is repaired', isRepaired)
-  }
-
   /**
    * Returns a list of members that the cluster can lose while still keeping a majority. The list is empty before the
    * cluster has formed and during a membership change.
@@ -424,7 +419,7 @@ class Run {
     const lost = truth.lostMembers.length + members.filter(({ disk }) => disk.isDeleted).length
     const spare = Math.floor((config.members.length - 1) / 2) - lost
     const chosen = members.slice(0, Math.max(0, spare))
-    return canRepairWithout(this.#world, chosen) ? chosen : []
+    return this.#world.isSoundWithout(chosen) ? chosen : []
   }
 
   async #readAll(): Promise<readonly ObservedResult[]> {
@@ -457,7 +452,7 @@ class Run {
     const where = machines.map(({ name, engine, isRunning, damage }) => {
       const state = engine?.core?.state
       if (damage.isCorrupt) return `${name} corrupt`
-      const damaged = [...damage.records()].map((record) => `, damaged ${record}`).join('')
+      const damaged = damage.hasDamagedFile ? ', damaged' : ''
       if (state === undefined) return `${name} ${isRunning ? 'forming' : 'down'}`
       return `${name} ${state.phase.type} promised ${state.promised.counter} complete ${state.marks.complete}${damaged}`
     })

@@ -1,5 +1,5 @@
 import { Worker } from 'node:worker_threads'
-import { ROW_FAULTS, STATE_LOSS_FAULTS } from './damage-faults.ts'
+import { DELETED_ON_FULL_DISK, FILE_DAMAGED, STATE_LOSS_FAULTS } from './damage-faults.ts'
 import { FAULTS } from './faults.ts'
 import type { RunResult } from './run.ts'
 import { RARE_WITNESSES, type RareWitnessName } from './witness.ts'
@@ -24,7 +24,7 @@ export class Series {
   readonly failures: RunFailure[] = []
   /** How often each kind of fault was injected. Every kind is listed, even if no run enabled it. */
   readonly faults = new Map<string, number>(
-    [...FAULTS, ...ROW_FAULTS, ...STATE_LOSS_FAULTS].map(({ name }) => [name, 0]),
+    [...FAULTS, ...STATE_LOSS_FAULTS, FILE_DAMAGED, DELETED_ON_FULL_DISK].map(({ name }) => [name, 0]),
   )
   readonly witnesses = new Map<string, number>()
   /** For each rare coverage event, the seeds that produced it. */

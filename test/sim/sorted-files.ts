@@ -1,12 +1,12 @@
 import type { EventLoop } from '../../node/shared/event-loop.ts'
-import { WriteError } from '../../node/store/errors.ts'
+import { damageIn, WriteError } from '../../node/store/index.ts'
 import type { Files } from '../../node/store/sorted/files.ts'
 import { LocalJobs } from '../../node/store/sorted/jobs.ts'
-import { EMPTY_LIST, jobOf, newestList } from '../../node/store/sorted/list.ts'
+import { EMPTY_LIST, type FileInfo, jobOf, newestList } from '../../node/store/sorted/list.ts'
 import type { Settings } from '../../node/store/sorted/settings.ts'
 import { SortedTables, type SortedTablesHost } from '../../node/store/sorted/tables.ts'
 import type { ReceivedFile } from '../../node/store/transfer/file-transfer.ts'
-import { type Operation, SimDirectory } from '../storage/directory.ts'
+import { FAULTLESS, Inode, type Operation, SimDirectory } from '../storage/directory.ts'
 import { tinySettings } from '../storage/workload.ts'
 import type { Random } from '../support/random.ts'
 import type { CrashKind, DiskFailure, DiskUser, ScheduleIo } from './files.ts'
@@ -24,10 +24,25 @@ const SPEEDS = { blockBytes: 300, cacheBytes: 400_000, filterBitsPerKey: 12, ope
 /** A checkpoint has five syncs or more. Together, they take about as long as a commit to simulated tables. */
 const SYNC_SHARE = 0.3
 
+/** Each kind of damage begins at the byte `at`, and also affects the parity. */
+const DAMAGES = {
+  'flipped bits': (inode, at, { parity }) =>
+    inode.damage((bytes) => {
+      const inParity = parity.offset + Math.floor(at / SIZES.stripeBytes) * SIZES.chunkBytes + (at % SIZES.chunkBytes)
+      // `withFlippedBit` uses another bit, so it cannot undo this damage.
+      for (const position of [at, inParity]) bytes.writeUInt8(bytes.readUInt8(position) ^ 2, position)
+      return bytes
+    }),
+  zeroed: (inode, at) => inode.damage((bytes) => bytes.fill(0, at)),
+  truncated: (inode, at) => inode.damage((bytes) => bytes.subarray(0, at)),
+  unreadable: (inode, at) => Object.assign(inode, { badRanges: [[at, inode.cached.length]] }),
+} satisfies Record<string, (inode: Inode, at: number, file: FileInfo) => unknown>
+
 /** How one process uses the sorted files. */
 export interface SortedAccess {
   readonly user: DiskUser
   readonly take: ScheduleIo
+  readonly hasSmallCache: boolean
   isHeld(): boolean
   failure(): DiskFailure | null
   failed(failure: unknown): void
@@ -39,6 +54,10 @@ export class SimSortedFiles {
   readonly #random: Random
   readonly #witness: Witness
   readonly #settings: Settings
+  /** The files that are damaged beyond their parity, with their intact content. */
+  readonly #damaged = new Map<Inode, Buffer>()
+  /** Whether the current process has found such a file. It must stop even if a merge then deletes the file. */
+  #hasFoundDamage = false
   /** Set while another node's files are being installed. It is called whenever more data may have become durable. */
   #checkInstalled: (() => void) | null = null
 
@@ -52,11 +71,31 @@ export class SimSortedFiles {
         : original.#settings
   }
 
+  /** Whether the directory contains a file that `damageFile` has struck, or the process has found one. */
+  get isDamaged(): boolean {
+    if (this.#hasFoundDamage) return true
+    return this.#damaged.size > 0 && [...this.#directory.names.values()].some((inode) => this.#damaged.has(inode))
+  }
+
+  /** Damages a listed file beyond its parity, and describes the damage. Returns undefined if there is no file. */
+  damageFile(random: Random): string | undefined {
+    const files = newestList(this.#directory.durableCopy().open(FAULTLESS), ignore)?.runs.flat() ?? []
+    if (files.length === 0) return undefined
+    const file = random.pick(files)
+    const inode = this.#directory.names.get(file.name)!
+    const [kind, apply] = random.pick(Object.entries(DAMAGES))
+    const at = random.below(file.filter.offset)
+    this.#damaged.set(inode, inode.cached)
+    apply(inode, at, file)
+    return `${file.name}, ${kind} at byte ${at}`
+  }
+
+  /** The files must not be damaged. */
   copy(): SimSortedFiles {
     return new SimSortedFiles(this.#directory.place, this.#random, this.#witness, this)
   }
 
-  open({ user, take, isHeld, failure, failed }: SortedAccess): Promise<SortedTables> {
+  open({ user, take, isHeld, failure, failed, hasSmallCache }: SortedAccess): Promise<SortedTables> {
     const files = this.#directory.open({
       fault: (operation) => {
         // A process whose disk was taken over still reads.
@@ -76,19 +115,30 @@ export class SimSortedFiles {
         ),
     })
     const host = this.#hostOf(files, user.loop)
+    const cacheBytes = hasSmallCache ? 16 * SPEEDS.blockBytes : SPEEDS.cacheBytes
     return SortedTables.open({
       ...host,
+      settings: { ...host.settings, cacheBytes },
       startJobs: (onCorrected) => this.#observe(host.startJobs(onCorrected) as LocalJobs),
-      failed: (thrown) => isHeld() && failed(thrown),
+      failed: (thrown) => {
+        if (!isHeld()) return
+        this.#hasFoundDamage ||= damageIn(thrown) !== null && this.isDamaged
+        failed(thrown)
+      },
       warn: (message) => {
         if (message.includes('the file will be rewritten')) this.#witness.record('sorted file corrected by its parity')
       },
     }).catch((cause: unknown) => Promise.reject(isInjected(cause) ? new WriteError(String(cause), { cause }) : cause))
   }
 
-  /** The rows that a power cut would leave. The tables are read-only. */
+  /** The rows that a power cut would leave, without the effects of `damageFile`. The tables are read-only. */
   durable(): SortedTables {
-    const files = this.#directory.durableCopy().open({ fault: () => undefined, shorten: (all) => all, later: ignore })
+    const copy = this.#directory.durableCopy()
+    for (const [name, inode] of this.#directory.names) {
+      const intact = this.#damaged.get(inode)
+      if (intact !== undefined) copy.replace(name, Inode.of(intact))
+    }
+    const files = copy.open(FAULTLESS)
     const loop = { soon: ignore, later: () => ignore, nowMs: () => 0, workClock: () => 0 }
     return new SortedTables(newestList(files, ignore) ?? EMPTY_LIST, this.#hostOf(files, loop))
   }
@@ -114,6 +164,7 @@ export class SimSortedFiles {
   }
 
   crash(kind: CrashKind): void {
+    this.#hasFoundDamage = false
     if (kind === 'kill') return
     this.#directory.cutPower()
     this.#checkInstalled?.()

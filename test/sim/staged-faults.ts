@@ -11,8 +11,6 @@ import type { World } from './world.ts'
 
 /** The scenarios keep this many recent decrees. A member that misses more needs a snapshot. */
 export const RECENT_SLOTS_MAX = 4
-/** How long a repair may take if the other members have every slot between them. */
-const REPAIR_MS_MAX = 1_000
 /** How long a snapshot may pause if one source is silent. This allows for three timeouts. */
 const NEXT_CHUNK_MS_MAX = 3_000
 
@@ -109,41 +107,6 @@ export const WATCH_AT_FLOOR = staged('watch resumed at the floor', function* (wo
     yield () => watcher.isComplete
   } finally {
     watcher.end()
-  }
-})
-
-/**
- * Makes each follower miss different slots, withholds snapshots, and damages the leader's sessions. No single member
- * has a copy that is known to be current, so the damaged node must combine their copies.
- */
-export const DAMAGE_WITH_GAPS = staged('only complete member damaged', function* (world, leader, followers) {
-  const { machines, network, schedule, truth, witness } = world
-  const file = leader.disk.rowFile
-  if (file === null || machines.some(({ damage }) => !damage.isRepaired)) return
-  try {
-    for (const machine of machines) machine.serveMs = 3 * REPAIR_MS_MAX
-    for (const follower of followers) {
-      network.cut(leader.name, follower.name)
-      yield moreSlots(world, 2 * RECENT_SLOTS_MAX)
-      network.heal()
-      yield () => hasGap(follower)
-    }
-    // The restarted node replays its log over the damaged sessions. Exact copies of those rows are then out of date.
-    leader.crash('kill')
-    for (const id of file.targets('sessions', 'value damaged')) file.damage('sessions', id, 'value damaged')
-    leader.start()
-    yield () => leader.engine?.core != null
-    const isDamaged = () => (leader.store?.merged.damage.count ?? 0) > 0
-    // A node cannot use copies that are ahead of it.
-    if (!isDamaged() || marksOf(leader).complete < truth.slots) return
-    const dueMs = schedule.now + REPAIR_MS_MAX
-    yield () => !isDamaged() || schedule.now >= dueMs
-    // If votes go to all members, the followers can still learn a slot that was in flight at the crash.
-    if (isDamaged() && followers.some((follower) => marksOf(follower).applied > marksOf(leader).applied)) return
-    if (isDamaged()) throw new Failure('damage', `${leader.name} has not combined the copies of the other members`)
-    if (followers.every(hasGap)) witness.record('row repaired while all other members had gaps')
-  } finally {
-    for (const machine of machines) machine.serveMs = SERVE_MS
   }
 })
 

@@ -7,9 +7,9 @@ import type { Workload } from '../workload/index.ts'
 import { membersWorkload } from '../workload/members.ts'
 import { CHUNKS_LOST } from './catching-up.ts'
 import type { SimClientOptions } from './client.ts'
-import { CURRENT_COPIES_DAMAGED, MANIFEST_AND_ROWS_DAMAGED, ROW_FAULTS, STATE_LOSS_FAULTS } from './damage-faults.ts'
+import { DELETED_ON_FULL_DISK, FILE_DAMAGED, STATE_LOSS_FAULTS } from './damage-faults.ts'
 import { FAULTS, type Fault, LEADER_CRASH_DURING_CATCH_UP } from './faults.ts'
-import { COPY_DISTURBED, SLOW_COPY_CANCELLED } from './file-copy.ts'
+import { COPY_DISTURBED, SLOW_COPY_CANCELLED, SOURCE_DAMAGED } from './file-copy.ts'
 import type { MachineOptions } from './machine.ts'
 import { LOST_ON_JOINING } from './member-faults.ts'
 import type { NetworkBehavior } from './network.ts'
@@ -20,14 +20,7 @@ import {
   NEEDED_AFTER_ABSENCE,
   REMOVED_WHILE_ABSENT,
 } from './rare-faults.ts'
-import {
-  DAMAGE_WITH_GAPS,
-  ELECTED_BELOW_FLOOR,
-  RECENT_SLOTS_MAX,
-  SOURCES_FAIL,
-  slowLeaderDisk,
-  WATCH_AT_FLOOR,
-} from './staged-faults.ts'
+import { ELECTED_BELOW_FLOOR, RECENT_SLOTS_MAX, SOURCES_FAIL, slowLeaderDisk, WATCH_AT_FLOOR } from './staged-faults.ts'
 import { LONG_TICKS, type TruthBounds } from './truth.ts'
 import type { WatcherOptions } from './watcher.ts'
 
@@ -83,7 +76,7 @@ export function drawSwarm(random: Random, size: number, tinyBatchBytes: number):
   if (drawn < 0.18) return withLaggingLeader(swarm)
   if (drawn < 0.21) return withStagedFault(swarm, ELECTED_BELOW_FLOOR, { absentTicks: 5 })
   if (drawn < 0.24) return withStagedFault(swarm, WATCH_AT_FLOOR)
-  if (drawn < 0.27) return withStagedFault(swarm, DAMAGE_WITH_GAPS, { isChecked: true })
+  if (drawn < 0.27) return withDamagedFiles(swarm)
   if (drawn < 0.3 && size === 5) return withFailingSources(swarm)
   if (drawn >= 0.53 && drawn < 0.54) return withExpiryFlood(swarm, random.stream('expiry backlog'))
   if (drawn >= 0.54 && drawn < 0.57) return withExpiryBacklog(swarm, random.stream('expiry backlog'))
@@ -91,9 +84,7 @@ export function drawSwarm(random: Random, size: number, tinyBatchBytes: number):
   if (drawn >= 0.49 && drawn < 0.52) return withDisturbedCopies(swarm, damage)
   if (drawn >= 0.85 && drawn < 0.88) return withSlowCopies(swarm)
   if (!damage.chance(DAMAGE_SHARE)) return random.stream('chunks').chance(0.06) ? withLostChunks(swarm) : swarm
-  const damaged = withDamage(swarm, damage)
-  if (random.stream('stuck').chance(0.04)) return withStuckMember(damaged)
-  return random.stream('busy').chance(0.15) ? withRacingRepairs(damaged) : damaged
+  return withDamage(swarm, damage)
 }
 
 /**
@@ -156,19 +147,23 @@ export function withPostponing(swarm: Swarm, extensionsMax: number): Swarm {
   }
 }
 
-/** New nodes copy a data file in many parts. In half of these runs, rows are damaged too. */
+/** New nodes copy a data file in many parts. In half of these runs, the offered files are damaged too. */
 function withDisturbedCopies(swarm: Swarm, random: Random): Swarm {
   const copying = withNewMembers(swarm, COPY_DISTURBED)
-  const isChecked = random.chance(0.5)
-  const damages = ROW_FAULTS.filter(({ name }) => isChecked && ['value damaged', 'row outdated'].includes(name))
+  const mayBeDamaged = random.chance(0.5)
   return {
     ...copying,
     network: random.chance(0.5) ? swarm.network : copying.network,
-    faults: [...copying.faults, ...damages.map((fault) => ({ fault, everyMs: 600 }))],
+    faults: [...copying.faults, ...(mayBeDamaged ? [{ fault: SOURCE_DAMAGED, everyMs: 200 }] : [])],
     machine: (drawn) => {
       const { store, ...options } = swarm.machine(drawn)
       const checkpointRecords = Math.min(store.checkpointRecords, 100)
-      return { ...options, isChecked, chunkBytes: 150, store: { ...store, checkpointRecords, offeredBytesMin: 0 } }
+      return {
+        ...options,
+        isSorted: mayBeDamaged,
+        chunkBytes: 150,
+        store: { ...store, checkpointRecords, offeredBytesMin: 0 },
+      }
     },
   }
 }
@@ -203,7 +198,7 @@ function withLostChunks(swarm: Swarm): Swarm {
 }
 
 /** A scenario with a stable leader and frequent deletions, in which nodes soon forget decrees and tombstones. */
-function withStagedFault(swarm: Swarm, fault: Fault, { absentTicks = LONG_TICKS, isChecked = false } = {}): Swarm {
+function withStagedFault(swarm: Swarm, fault: Fault, { absentTicks = LONG_TICKS } = {}): Swarm {
   return {
     ...withoutFaults(swarm),
     stormMs: 3_000,
@@ -219,13 +214,12 @@ function withStagedFault(swarm: Swarm, fault: Fault, { absentTicks = LONG_TICKS,
       const { core, store, watches, ...options } = swarm.machine(drawn)
       return {
         ...options,
-        isChecked,
         historyShare: 0,
         parseMs: 1,
         core: { ...core, absentTicks, rotateTicks: 0, recentSlotsMax: RECENT_SLOTS_MAX },
         retention: { keptTicks: 0 },
-        // Only checkpoints write rows that can be damaged. But a tombstone that they write can outlast the floor.
-        store: { ...store, ...(isChecked ? FREQUENT_CHECKPOINTS : RARE_CHECKPOINTS) },
+        // A tombstone that a checkpoint writes can outlast the floor.
+        store: { ...store, ...RARE_CHECKPOINTS },
         watches: { ...watches, keyBytesMax: 1_000, quietTicksMax: 5 },
       }
     },
@@ -284,54 +278,40 @@ function withLaggingLeader(swarm: Swarm): Swarm {
   }
 }
 
-/** A scenario in which a lagging member cannot catch up until the cluster gives up on a damaged session. */
-function withStuckMember(swarm: Swarm): Swarm {
-  const racing = withRacingRepairs(swarm)
-  return {
-    ...racing,
-    leavesMinorityDown: false,
-    faults: [{ fault: CURRENT_COPIES_DAMAGED, everyMs: 10_000 }],
-    machine: (drawn) => {
-      const { core, ...options } = racing.machine(drawn)
-      return { ...options, core: { ...core, recentSlotsMax: 4 } }
-    },
-  }
-}
-
-/** A scenario in which rows are repaired while they are being written, and while their node fetches missed decrees. */
-function withRacingRepairs(swarm: Swarm): Swarm {
-  const names = ['rows damaged while catching up', 'copies lost or delayed', 'value damaged']
+/** A scenario in which clients read much from damaged files, and the background check is slow to find the damage. */
+function withDamagedFiles(swarm: Swarm): Swarm {
   return {
     ...withoutFaults(swarm),
-    stormMs: 2_000,
-    clients: 3,
+    stormMs: 3_000,
+    clients: 2,
+    readShare: 0.7,
     commitMs: 1,
-    faults: ROW_FAULTS.filter(({ name }) => names.includes(name)).map((fault) => ({ fault, everyMs: 300 })),
+    faults: [{ fault: FILE_DAMAGED, everyMs: 300 }],
     machine: (drawn) => {
-      const { core, store, ...options } = swarm.machine(drawn)
-      // A checkpoint must finish before the node has caught up.
-      const slices = { sliceRows: 200, sliceBytes: 100_000 }
-      return { ...options, parseMs: 1, core: { ...core, recentSlotsMax: 256 }, store: { ...store, ...slices } }
+      const { store, ...options } = swarm.machine(drawn)
+      const uncached = { ...store, ...FREQUENT_CHECKPOINTS, rowCacheBytes: 0 }
+      return { ...options, isSorted: true, hasSmallCache: true, parseMs: 1, comparisonTicks: 100, store: uncached }
     },
   }
 }
 
 /** Adds disk damage to the other faults. */
 function withDamage(swarm: Swarm, random: Random): Swarm {
-  const rowsEveryMs = random.pick([200, 600, 2_000])
+  const mayBeDamaged = random.chance(0.4)
   return {
     ...swarm,
     faults: [
       ...swarm.faults,
-      ...ROW_FAULTS.filter(() => random.chance(0.7)).map((fault) => ({ fault, everyMs: rowsEveryMs })),
-      ...STATE_LOSS_FAULTS.filter(() => random.chance(0.2)).map((fault) => ({ fault, everyMs: 4_000 })),
-      ...(random.stream('manifest').chance(0.3) ? [{ fault: MANIFEST_AND_ROWS_DAMAGED, everyMs: 1_000 }] : []),
+      ...(mayBeDamaged ? [{ fault: FILE_DAMAGED, everyMs: 2_000 }] : []),
+      ...[...STATE_LOSS_FAULTS, DELETED_ON_FULL_DISK]
+        .filter(() => random.chance(0.25))
+        .map((fault) => ({ fault, everyMs: 4_000 })),
     ],
     machine: (drawn) => {
       const { store, ...options } = swarm.machine(drawn)
-      // Only checkpoints write rows that can be damaged.
+      // Only checkpoints write files that can be damaged.
       const checkpointRecords = Math.min(store.checkpointRecords, 100)
-      return { ...options, isChecked: true, store: { ...store, checkpointRecords } }
+      return { ...options, isSorted: mayBeDamaged, hasSmallCache: mayBeDamaged, store: { ...store, checkpointRecords } }
     },
   }
 }

@@ -9,7 +9,7 @@ import {
   type Write,
 } from '../../node/core/index.ts'
 import type { MemberBody } from '../../node/peer/index.ts'
-import { decodePatch, type IdentityWrite, type ReadView, type Restored, unlessLost } from '../../node/store/index.ts'
+import { decodePatch, type IdentityWrite, type ReadView, type Restored } from '../../node/store/index.ts'
 import { type DecreeBounds, Decrees } from './decrees.ts'
 import { EpochTruth } from './epoch-truth.ts'
 import { Failure } from './failure.ts'
@@ -117,9 +117,9 @@ export class Truth {
 
   /**
    * Records that `writes` have reached the disk of `node`. `view` is the node's current data, so it may already include
-   * later writes.
+   * later writes. It is null if it must not be read.
    */
-  recordDurable(node: NodeId, writes: readonly (Write | IdentityWrite)[], view: ReadView): void {
+  recordDurable(node: NodeId, writes: readonly (Write | IdentityWrite)[], view: ReadView | null): void {
     const durable = this.#diskOf(node)
     const isSyncing = writes.some(({ type }) => type === 'chunk')
     for (const write of writes) {
@@ -138,7 +138,7 @@ export class Truth {
           if (write.floor > write.complete) {
             fail(`${node} drops tombstones up to slot ${write.floor}, but is complete only up to ${write.complete}`)
           }
-          if (isSyncing) this.decrees.checkComplete(node, write.complete, view)
+          if (isSyncing && view !== null) this.decrees.checkComplete(node, write.complete, view)
           break
         case 'merge': {
           durable.merged.add(write.slot)
@@ -177,25 +177,17 @@ export class Truth {
     durable.complete = complete
     for (let slot = from; slot <= applied; slot += 1) durable.merged.add(slot)
     this.checkRestored(node, restored)
-    this.checkSessions(node, complete, view)
+    this.#checkSessions(node, complete, view)
     this.decrees.checkComplete(node, complete, view)
   }
 
-  /** Checks that none of a node's readable sessions is older than its last update up to slot `complete`. */
-  checkSessions(node: string, complete: number, view: ReadView): void {
+  /** Checks that none of a node's sessions is older than its last update up to slot `complete`. */
+  #checkSessions(node: string, complete: number, view: ReadView): void {
     for (const [id, slots] of this.#sessionSlots) {
       const last = slots.findLast((slot) => slot <= complete) ?? 0
-      const held = unlessLost(
-        () => view.session(id),
-        () => undefined,
-      )
+      const held = view.session(id)
       if (held !== undefined && held.slot < last) fail(`${node} lacks the update of the session ${id} in slot ${last}`)
     }
-  }
-
-  /** The latest slot that updated a session. */
-  lastUpdateOf(session: string): number {
-    return this.#sessionSlots.get(session)?.at(-1) ?? 0
   }
 
   /** Checks that a node's recovered state matches its durable writes. */

@@ -3,8 +3,6 @@ import type { Config, CoreOptions, Message, NodeId } from '../../node/core/index
 import type { State } from '../../node/core/state.ts'
 import type { Engine } from '../../node/engine/engine.ts'
 import type { MemberBody } from '../../node/peer/index.ts'
-import { FILE_TABLES } from '../../node/store/checked/checksum.ts'
-import { unlessLost } from '../../node/store/errors.ts'
 import { decodeChunk } from '../../node/store/format/chunk.ts'
 import type { ReadView } from '../../node/store/index.ts'
 
@@ -48,6 +46,7 @@ export const WITNESSES = [
   'idle leader removed after failed handoffs',
   'lost disk replaced',
   'deleted files saved',
+  'commit failed while deleted files were saved',
   'removed node exited',
   'leader without its disk',
   'follower without its disk',
@@ -99,8 +98,6 @@ export const WITNESSES = [
   'writes waited for a checkpoint',
   'decree reached a backlogged node',
   'backlogged node continued a series',
-  'snapshot read after its rows were replaced',
-  'snapshot abandoned for lack of space',
   'watch resumed from memory',
   'watch resumed with latest states',
   'watch resumed with all entries',
@@ -181,18 +178,15 @@ export const WITNESSES = [
   'totals and groups compared with the records',
   'records found after an offset',
   'columns named an expiring record',
-  ...FILE_TABLES.map((table) => `damage in the table ${table}` as const),
+  'running node damaged',
   'stopped node damaged',
-  'several nodes damaged at once',
-  'damaged row detected',
-  'manifest repaired beside a damaged row',
-  'damaged row replaced on a running node',
-  'row repaired while all other members had gaps',
-  'damaged leader replaced',
+  'damaged file stopped a leader',
+  'damaged file stopped a follower',
+  'damaged file stopped a starting node',
+  'node with a damaged file rebuilt',
   'corrupt data kept until a majority was sound',
   'corrupt node rebuilt',
   'lost log tail detected by the sync mark',
-  'backup skipped a damaged row',
   'new leader combined rows in several chunks',
   'leader with a slow disk handed off',
   'rotation skipped a slow disk',
@@ -215,8 +209,7 @@ export const RARE_WITNESSES = [
   'needed member knew no other member',
   'decree proposed before the first tick',
   'decree requested after a snapshot',
-  'lost session expired',
-  'damaged data file rejected',
+  'damaged files rejected by their receiver',
   'reverted disk detected by a peer',
   'sorted files installed',
 ] as const
@@ -326,13 +319,7 @@ export class Witness {
         if (body.cursor === '') syncEnded(body.upTo)
         if (!state.sync.whole) return
         this.record('whole snapshot')
-        if (
-          unlessLost(
-            () => hidesLiveRow(body.chunk, view),
-            () => false,
-          )
-        )
-          this.record('whole snapshot with a tombstone in the slot of a live row')
+        if (hidesLiveRow(body.chunk, view)) this.record('whole snapshot with a tombstone in the slot of a live row')
         if (state.phase.type === 'leading') this.record('leader caught up from a whole snapshot')
         return
       case 'config': {

@@ -2,7 +2,6 @@ import type { Caller } from '../../node/access/index.ts'
 import type { Config } from '../../node/core/index.ts'
 import { Random } from '../support/random.ts'
 import { EventLog } from './event-log.ts'
-import { canRepairWithout } from './good-copies.ts'
 import { History } from './history.ts'
 import { Machine, type MachineOptions } from './machine.ts'
 import { SimNetwork } from './network.ts'
@@ -67,9 +66,11 @@ export class World {
     this.addresses = this.machines.map(({ address }) => address)
   }
 
-  /** Whether faults may damage the disks in this run. */
-  get hasDamage(): boolean {
-    return this.machines.some(({ disk }) => disk.rowFile !== null)
+  /** Whether no machine but the `absent` ones needs a rebuild, or will need one. */
+  isSoundWithout(absent: readonly Machine[]): boolean {
+    return this.machines.every(
+      (machine) => machine.isRemoved || absent.includes(machine) || !machine.damage.isEndangered,
+    )
   }
 
   /** Adds a machine whose node joins the cluster. */
@@ -89,7 +90,7 @@ export class World {
 
   /**
    * Whether this machine can safely lose its disk. The loss is safe if a majority of the members would still have their
-   * data, including a good copy of each damaged row. Always false while a membership change is pending.
+   * data, and no other machine is damaged. Always false while a membership change is pending.
    */
   mayLoseDisk(machine: Machine): boolean {
     const { identity } = machine
@@ -99,7 +100,7 @@ export class World {
       const phase = engine?.core?.state.phase
       return phase?.type === 'leading' && (phase.requested !== null || phase.ruling.change !== undefined)
     })
-    if (isChanging || !canRepairWithout(this, [machine])) return false
+    if (isChanging || !this.isSoundWithout([machine])) return false
     const isMember = config.members.some(({ id }) => id === identity)
     return !isMember || lostMembers.length + 1 <= Math.floor((config.members.length - 1) / 2)
   }

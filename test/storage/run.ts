@@ -364,7 +364,10 @@ class Simulation {
     await after(random.between(0, 10), process.loop)
     tables.detach()
     await writing
+    await tables.rescue()
+    const { changes } = this.#directory
     for (let count = random.below(3); count > 0; count -= 1) await this.#checkpoint(life)
+    expectEqual('the number of changes after detaching', this.#directory.changes - changes, 0)
     const rescue = await tables.rescue()
     await this.#restore(process, rescue)
     this.witnesses.add('deleted files restored')
