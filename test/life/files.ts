@@ -92,7 +92,17 @@ function handleOf(process: Process, fd: number) {
 
 export function replaceFileCalls(): void {
   const { promises } = fs
-  for (const name of ['rename', 'rm', 'stat', 'readdir', 'readFile', 'readlink', 'utimes', 'chmod'] as const) {
+  for (const name of [
+    'rename',
+    'rm',
+    'stat',
+    'readdir',
+    'readFile',
+    'appendFile',
+    'readlink',
+    'utimes',
+    'chmod',
+  ] as const) {
     const real = fs[`${name}Sync`] as (...args: unknown[]) => unknown
     replace(promises, name, (process, ...args: unknown[]) => call(process, args[0], () => real(...args)))
   }
@@ -106,7 +116,7 @@ export function replaceFileCalls(): void {
   replace(promises, 'statfs', (process, path: string) =>
     call(process, path, () => ({ bsize: 4_096, blocks: 2 ** 24, bavail: backupDisk.space === 'full' ? 0 : 2 ** 23 })),
   )
-  // Write streams and the write-ahead log use callbacks.
+  // Write streams, the write-ahead log and sorted files use callbacks.
   const withCallback = (name: keyof typeof fs, act: (process: Process, ...args: never[]) => Promise<unknown>) =>
     replace(fs, name, (process, ...args: never[]) => {
       const done = (typeof args.at(-1) === 'function' ? args.pop() : () => {}) as (...outcome: unknown[]) => void

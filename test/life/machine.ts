@@ -7,7 +7,6 @@ import { connectPeers, createMemoryNetwork } from '../../node/peer/index.ts'
 import { Node } from '../../node/runtime/node.ts'
 import { isLockFile } from '../../node/store/directory/lock.ts'
 import { openDiskStore, type Store } from '../../node/store/index.ts'
-import { LmdbTables } from '../../node/store/lmdb/tables.ts'
 import { Failure } from '../sim/failure.ts'
 import { fromStore, History } from './model.ts'
 import { Listener } from './network.ts'
@@ -15,12 +14,6 @@ import { Process } from './process.ts'
 import { replace } from './replace.ts'
 import type { World } from './world.ts'
 
-for (const name of ['commit', 'close'] as const) {
-  const real = LmdbTables.prototype[name] as (...args: unknown[]) => Promise<void>
-  replace(LmdbTables.prototype, name, function (process, ...args: unknown[]) {
-    return process.runReally(() => real.apply(this, args))
-  })
-}
 replace(Parser.prototype, 'parse', (process, ...[job, done]: Parameters<Parser['parse']>) =>
   process.after(1, () => done(parseShape(job))),
 )

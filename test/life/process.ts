@@ -9,8 +9,6 @@ export interface Environment {
   readonly random: Random
   /** The true time at the start of the run, in ms since 1970. */
   readonly startMs: number
-  /** Real work that must finish before the next event. */
-  realWork: Promise<unknown> | undefined
 }
 
 let running: Process | undefined
@@ -73,19 +71,6 @@ export class Process {
             (error: unknown) => caller.after(0, () => reject(error)),
           ),
       ),
-    )
-  }
-
-  /** Runs work that needs real threads and timers. It takes no simulated time, and nothing runs beside it. */
-  runReally<T>(act: () => Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) =>
-      this.after(0, () => {
-        leaveProcess()
-        this.environment.realWork = act().then(
-          (value) => this.after(0, () => resolve(value)),
-          (error: unknown) => this.after(0, () => reject(error)),
-        )
-      }),
     )
   }
 

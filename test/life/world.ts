@@ -18,7 +18,6 @@ export class World implements Environment {
   readonly random: Random
   readonly choices: Random
   readonly startMs = Date.parse('2027-01-04T12:00:00Z')
-  realWork: Promise<unknown> | undefined
   readonly histories: History[] = []
   /** Each cluster's machine, oldest first. */
   readonly machines: Machine[] = []
@@ -113,8 +112,6 @@ export class World implements Environment {
       await new Promise((resolve) => realSetImmediate(resolve))
       leaveProcess()
       if (schedule.count === count) this.fail(new Error('all processes are waiting for each other'))
-      if (this.realWork !== undefined) await this.realWork
-      this.realWork = undefined
     }
     if (this.#outcome !== 'passed') throw this.#outcome.error
   }
