@@ -2,17 +2,17 @@ import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { connect, DecreeError } from '../../client/index.ts'
-import { createDataFile, pageSizeIn } from '../../node/store/testing/damage.ts'
+import { jobOf } from '../../node/store/sorted/list.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { Random } from '../support/random.ts'
 import { statusOf } from '../support/status.ts'
 import { DEADLINE_MS, SupervisedCluster } from './cluster.ts'
-import { applyDamage, type Damage, describeDamage, drawDamage } from './damage.ts'
+import { applyDamage, type Damage, describeDamage, drawDamage, extentOf } from './damage.ts'
 import { type Files, logRegions, readFiles, tableRegions } from './regions.ts'
+import { checkSalvage } from './salvage.ts'
 import { Workload, WrongAnswer } from './workload.ts'
 
 const TRIALS_PER_CLUSTER = 50
-const NAMES_DAMAGE = /damaged|truncated|lacks/
 /** The victim's state when it is damaged. Repetitions are weights. */
 const STATES = [
   'leading',
@@ -25,22 +25,28 @@ const STATES = [
   'killed',
   'stopped',
 ] as const
-const RECOVERIES = ['no effect', 'repaired while running', 'restarted', 'rebuilt'] as const
-const FAILURES = ['wrong answer', 'lost write', 'client-visible error', 'not recovered', 'sound node exited'] as const
-/** Only a single node may report damage or refuse to start. */
-type Outcome = (typeof RECOVERIES)[number] | (typeof FAILURES)[number] | 'reported damage' | 'refused to start'
+const RECOVERIES = ['no effect', 'corrected', 'restarted', 'rebuilt'] as const
+const FAILURES = [
+  'wrong answer',
+  'lost write',
+  'client-visible error',
+  'not recovered',
+  'sound node exited',
+  'stopped by correctable damage',
+  'wrong salvage',
+] as const
+/** Only a single node may refuse to start, and must then be salvaged. */
+type Outcome = (typeof RECOVERIES)[number] | (typeof FAILURES)[number] | 'salvaged'
 
 export interface CampaignOptions {
   readonly trials: number
   readonly seed: number
   readonly nodes: number
-  /** The page size of the data files. */
-  readonly pageBytes: number
-  /** Aims only at the data file's header and free list. */
-  readonly metadata?: boolean
+  /** Draws only damage to sorted files that can exceed their parity. */
+  readonly large?: boolean
   /** The number of places that each trial damages at once. Default 1. */
   readonly places?: number
-  /** The built checkout whose servers are tested. */
+  /** The built checkout whose server and client are tested. */
   readonly checkout: string
 }
 
@@ -58,20 +64,16 @@ interface Stage {
   readonly victim: string
 }
 
-/** Runs the trials, and yields each result. Consecutive trials share a cluster as long as it recovers and keeps its page size. */
+/** Runs the trials, and yields each result. Consecutive trials share a cluster as long as it recovers. */
 export async function* runCampaign(options: CampaignOptions): AsyncGenerator<Trial> {
-  const { trials, seed, nodes, pageBytes, checkout } = options
+  const { trials, seed, nodes, checkout } = options
   for (let done = 0; done < trials; ) {
     const random = new Random(seed).stream(`cluster ${done}`)
     await using cluster = new SupervisedCluster(await freeAddresses(nodes), join(checkout, 'dist/node/main.js'))
-    for (const address of cluster.addresses) {
-      await createDataFile(cluster.dataDirectory(address), pageBytes)
-      cluster.start(address, [])
-    }
+    for (const address of cluster.addresses) cluster.start(address, [])
     await cluster.until('a new cluster', () => cluster.checkSound())
     await using db = await connect({ servers: cluster.addresses, timeoutMs: DEADLINE_MS })
-    const tolerates = ({ message }: Error) => nodes === 1 && NAMES_DAMAGE.test(message)
-    const workload = new Workload(db, random, tolerates, { timeoutMs: DEADLINE_MS, signal: cluster.gaveUp })
+    const workload = new Workload(db, random, { timeoutMs: DEADLINE_MS, signal: cluster.gaveUp })
     // Damage can stay unnoticed beyond its trial. With one victim per cluster, two nodes are never damaged together.
     const victim = random.pick(cluster.addresses)
     await workload.fill()
@@ -81,7 +83,6 @@ export async function* runCampaign(options: CampaignOptions): AsyncGenerator<Tri
       const trial = await runTrial({ cluster, workload, victim }, new Random(seed).stream(`trial ${done}`), options)
       yield trial
       if (!RECOVERIES.some((outcome) => outcome === trial.outcome)) break
-      if (pageSizeIn(cluster.dataDirectory(victim)) !== pageBytes) break
     }
   }
 }
@@ -89,7 +90,7 @@ export async function* runCampaign(options: CampaignOptions): AsyncGenerator<Tri
 async function runTrial(
   stage: Stage,
   random: Random,
-  { metadata = false, places = 1 }: CampaignOptions,
+  { large = false, places = 1, checkout }: CampaignOptions,
 ): Promise<Trial> {
   const { cluster, workload, victim } = stage
   const directory = cluster.dataDirectory(victim)
@@ -97,7 +98,7 @@ async function runTrial(
   const state = random.pick(STATES.filter((one) => one !== 'following' || other !== victim))
   const isRunning = state === 'leading' || state === 'following'
   const logStart = cluster.output(victim).length
-  const hasLoggedDamage = () => /damage|repair|truncated|lacks/.test(cluster.output(victim).slice(logStart))
+  const hasLoggedDamage = () => /is damaged/.test(cluster.output(victim).slice(logStart))
   let files: Files = new Map()
   let damages: readonly Damage[] = []
   let outcome: Outcome
@@ -107,12 +108,15 @@ async function runTrial(
     const earlier = readFiles(directory)
     if (state === 'following' || (!isRunning && random.chance(0.5))) await cluster.offerLeadership(other)
     else await cluster.offerLeadership(victim)
-    await workload.run(10)
     let id = ''
-    await cluster.until('a checkpoint', async () => {
-      id = (await statusOf(victim)).id
-      return true
-    })
+    // Each checkpoint adds a run, whose rows hide older versions.
+    for (let checkpoints = 1 + random.below(3); checkpoints > 0; checkpoints -= 1) {
+      await workload.run(10)
+      await cluster.until('a checkpoint', async () => {
+        id = (await statusOf(victim)).id
+        return true
+      })
+    }
     const checkpointed = readFiles(directory)
     await workload.run(15)
 
@@ -121,15 +125,14 @@ async function runTrial(
     else await cluster.halt(victim, state === 'killed' ? 'SIGKILL' : 'SIGTERM')
     files = readFiles(directory)
     const live = [...tableRegions(files), ...(state === 'stopped' ? [] : logRegions(files, checkpointed))]
-    const targets = live.filter(({ part }) => !metadata || /^(meta|free) /.test(part))
-    damages = Array.from({ length: places }, () => drawDamage(random, files, [earlier, checkpointed], targets))
+    damages = Array.from({ length: places }, () => drawDamage(random, files, [earlier, checkpointed], live, large))
     for (const damage of damages) applyDamage(directory, damage)
     if (isRunning) cluster.signal(victim, 'SIGCONT')
     else cluster.start(victim)
 
     await workload.run(10)
-    // A node reads its log only at startup, and the next checkpoint would make the damaged frames obsolete.
-    if (isRunning && damages.some(({ target }) => target.file.startsWith('journal'))) {
+    // A node reads its log and lists at startup, and its next checkpoint replaces them. A restart also empties its caches.
+    if (isRunning && (random.chance(0.5) || damages.some(({ target }) => jobOf(target.file) === undefined))) {
       await cluster.halt(victim)
       cluster.start(victim)
     }
@@ -138,6 +141,14 @@ async function runTrial(
     outcome = await classifyError(stage, error)
     const { message, cause } = (cluster.gaveUp.reason ?? error) as Error
     reason = `: ${message}${cause instanceof Error ? ` (${cause.message})` : ''}`
+  }
+  const hasStopped = outcome === 'restarted' || outcome === 'rebuilt' || outcome === 'salvaged'
+  if (hasStopped && extentOf(damages) === 'nothing') outcome = 'stopped by correctable damage'
+  if (outcome === 'salvaged') {
+    await checkSalvage(join(checkout, 'dist/client/main.js'), directory, workload, damages).catch((error: Error) => {
+      outcome = 'wrong salvage'
+      reason = `: ${error.message}`
+    })
   }
   const isFailure = FAILURES.some((failure) => failure === outcome)
   const summary = `${state}, ${damages.map(describeDamage).join(', ') || 'before the damage'}: ${outcome}`
@@ -156,22 +167,19 @@ async function checkRecovery(
   await cluster.offerLeadership(victim)
   await workload.verify()
   await workload.run(10)
-  let hasReported = false
   let currentId = id
   await cluster.until('sound members', async () => {
-    const status = await statusOf(victim, false)
-    hasReported ||= status.faults.length > 0 || workload.errors > 0
-    currentId = status.id
-    if (hasReported && cluster.addresses.length === 1) return true
+    // The compaction finds any remaining damage, so that it cannot add to that of the next trial.
+    await cluster.compact(victim)
+    currentId = (await statusOf(victim, false)).id
     // A node that can lead is a voting member.
     return (await cluster.checkSound()) && cluster.offerLeadership(victim)
   })
   await workload.verify()
-  if (cluster.addresses.length === 1 && (hasReported || workload.errors > 0)) return 'reported damage'
   if (cluster.strays.some((stray) => !stray.startsWith(`${victim} `))) return 'sound node exited'
   if (currentId !== id) return 'rebuilt'
   if (cluster.strays.length > 0) return 'restarted'
-  return hasReported || hasLoggedDamage() ? 'repaired while running' : 'no effect'
+  return hasLoggedDamage() ? 'corrected' : 'no effect'
 }
 
 async function classifyError({ cluster, workload, victim }: Stage, error: unknown): Promise<Outcome> {
@@ -185,7 +193,7 @@ async function classifyError({ cluster, workload, victim }: Stage, error: unknow
   }
   if (!cluster.gaveUp.aborted) return error instanceof DecreeError ? 'client-visible error' : 'not recovered'
   // Repeated crashes by a signal are not a refusal.
-  return isSingle && cluster.strays.at(-1)?.endsWith('exit status 1') ? 'refused to start' : 'not recovered'
+  return isSingle && cluster.strays.at(-1)?.endsWith('exit status 1') ? 'salvaged' : 'not recovered'
 }
 
 /** Saves the logs, and the victim's files just before and after the damage. Returns the directory that holds them. */

@@ -1,4 +1,6 @@
+import { credentials, Metadata } from '@grpc/grpc-js'
 import { administer } from '../../client/admin.ts'
+import { AdminClient } from '../../proto/gen/decree/v1/store.ts'
 import { Processes } from '../support/cluster.ts'
 import { leaders, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
@@ -60,6 +62,18 @@ export class SupervisedCluster extends Processes {
         () => true,
         () => false,
       )
+  }
+
+  /** Makes a node read all its blocks from the disk, and write them to new files. */
+  compact(address: string): Promise<true> {
+    const client = new AdminClient(address, credentials.createInsecure())
+    return new Promise((resolve, reject) => {
+      client.compact({}, new Metadata(), { deadline: Date.now() + DEADLINE_MS }, (error, response) => {
+        client.close()
+        if (error === null && response.why === '') resolve(true)
+        else reject(error ?? new Error(response.why))
+      })
+    })
   }
 
   /** Throws unless all nodes are members, have no faults, and have the same state hash. Forces a checkpoint. */

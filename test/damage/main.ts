@@ -1,7 +1,6 @@
 import { randomInt } from 'node:crypto'
 import { Command } from 'commander'
 import { exitWithUsage, parseArguments } from '../../client/cli/usage.ts'
-import { PAGE_SIZES } from '../../node/store/testing/damage.ts'
 import { oneOf, parseDirectory, wholeNumber } from '../harness/option-values.ts'
 import { projectRoot } from '../support/commands.ts'
 import { stopSignal } from '../support/stop-signal.ts'
@@ -12,19 +11,13 @@ const command = new Command('damage')
   .option('--trials <count>', 'number of trials', wholeNumber(1, 1_000_000), 100)
   .option(
     '--seed <seed>',
-    'seed for the random choices; timing and page layout still vary (default: random)',
+    'seed for the random choices; timing and files still vary (default: random)',
     wholeNumber(0, 2 ** 32),
   )
   .option('--nodes <count>', 'number of nodes: 1, 3 or 5', (text) => Number(oneOf(['1', '3', '5'])(text)), 3)
-  .option(
-    '--page-bytes <size>',
-    `page size of the data files: ${PAGE_SIZES.join(', ')}`,
-    (text) => Number(oneOf(PAGE_SIZES.map(String))(text)),
-    4096,
-  )
   .option('--places <count>', 'number of places that each trial damages at once', wholeNumber(1, 100), 1)
-  .option('--metadata', "aim at the data file's header and free list")
-  .option('--checkout <directory>', 'run the servers of another built checkout', parseDirectory)
+  .option('--large', 'damage only sorted files, and more of them than their parity can correct')
+  .option('--checkout <directory>', 'run the server and client of another built checkout', parseDirectory)
   .allowExcessArguments(false)
   .action(() => {})
 await parseArguments(command, process.argv.slice(2)).catch(exitWithUsage)
@@ -44,7 +37,7 @@ printCounts('damage', ({ damages }) => damages.map((damage) => damage.kind))
 printCounts('places', ({ damages }) => damages.map((damage) => damage.target.part))
 printCounts('tables', ({ damages }) => damages.map((damage) => damage.target.table))
 printCounts('outcomes', ({ outcome }) => [outcome])
-const live = trials.filter(({ damages }) => damages.some(({ isLive }) => isLive)).length
+const live = trials.filter(({ damages }) => damages.some(({ hit }) => hit.length > 0)).length
 const failed = trials.filter(({ isFailure }) => isFailure).length
 printLine(`seed ${options.seed}: ${trials.length} trials, ${live} hit live data, ${failed} failed`)
 process.exit(stop.aborted ? 130 : Math.min(failed, 1))

@@ -1,9 +1,14 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { DATA_FILE } from '../../node/store/directory/directory.ts'
+import { BlockReader, keyText } from '../../node/store/format/block.ts'
+import { EXTENT_BYTES, extentIn } from '../../node/store/sorted/file-writer.ts'
+import { decodeList, type Extent, type FileInfo, LIST_FILES } from '../../node/store/sorted/list.ts'
+import { TABLES } from '../../node/store/tables.ts'
 
 /** The unit in which a disk loses or misplaces data. */
 export const PAGE_BYTES = 4096
-const DATA_FILE = 'data.mdb'
+const FOOTER_BYTES = 2 * EXTENT_BYTES
 
 /** The contents of a data directory, by relative path. */
 export type Files = ReadonlyMap<string, Buffer>
@@ -13,9 +18,11 @@ export interface Region {
   readonly file: string
   readonly start: number
   readonly end: number
-  /** What the bytes hold, such as `key` or `log tail`. */
+  /** What the bytes hold, such as `index` or `log tail`. */
   readonly part: string
   readonly table?: string
+  /** The range of the engine's keys that cannot be read without these bytes. */
+  readonly keys?: Pick<FileInfo, 'first' | 'last'>
 }
 
 /** Reads a data directory, except for the files that the node has set aside. */
@@ -26,73 +33,46 @@ export function readFiles(directory: string): Files {
     try {
       if (!name.startsWith('damaged/') && statSync(path).isFile()) files.set(name, readFileSync(path))
     } catch (error) {
-      // A running node renames its log segments.
+      // A running node renames its log segments, and deletes merged files.
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
     }
   }
   return files
 }
 
-// The layout of LMDB's pages on 64-bit little-endian machines. The names in comments are those in mdb.c.
-const PAGE = { flags: 18, pointerBytes: 20, header: 24, isBranch: 1 } // MDB_page_header
-const META = { mapBytes: 40, pageBytes: 48, freeRoot: 88, catalogRoot: 136, lastPage: 144, commit: 152, end: 168 } // MDB_meta
-const NODE = { flags: 4, keyBytes: 6, header: 8, isOverflow: 1, isTable: 2, overflowBytes: 24 } // MDB_node
-const TABLE_ROOT = 40 // MDB_db
-
-/** Returns the bytes of the data file that are reachable from its newest meta page. */
+/** Returns the stub, both lists, and each part of the files in the newer list. The sorted files must be intact. */
 export function tableRegions(files: Files): readonly Region[] {
-  const bytes = files.get(DATA_FILE) ?? Buffer.alloc(0)
-  const regions: Region[] = []
-  const visited = new Set<number>()
-  const numberAt = (offset: number) => Number(bytes.readBigUInt64LE(offset))
-  const pageBytes = bytes.readUInt32LE(META.pageBytes)
-  const visit = (number: number, table: string, isInternal: boolean): void => {
-    const page = number * pageBytes
-    // The root of an empty tree is beyond the file. The other checks skip harmless damage from earlier trials.
-    if (page + pageBytes > bytes.length || visited.has(number)) return
-    visited.add(number)
-    const add = (part: string, start: number, length: number) => {
-      if (length === 0 || start + length > bytes.length) return
-      regions.push({ file: DATA_FILE, start, end: start + length, ...(isInternal ? { part: table } : { part, table }) })
-    }
-    const isBranch = (bytes.readUInt16LE(page + PAGE.flags) & PAGE.isBranch) !== 0
-    const pointerBytes = bytes.readUInt16LE(page + PAGE.pointerBytes)
-    if (PAGE.header + pointerBytes > pageBytes) return
-    add(isBranch ? 'branch' : 'leaf header', page, PAGE.header + pointerBytes)
-    for (let pointer = 0; pointer < pointerBytes; pointer += 2) {
-      const node = page + PAGE.header + bytes.readUInt16LE(page + PAGE.header + pointer)
-      const key = node + NODE.header
-      if (key > page + pageBytes) continue
-      const value = key + bytes.readUInt16LE(node + NODE.keyBytes)
-      if (value > page + pageBytes) continue
-      if (isBranch) {
-        add('branch', node, value - node)
-        visit(bytes.readUIntLE(node, 6), table, isInternal)
-        continue
-      }
-      const flags = bytes.readUInt16LE(node + NODE.flags)
-      add('row header', node, NODE.header)
-      add('key', key, value - key)
-      add('value', value, flags & NODE.isOverflow ? NODE.overflowBytes : bytes.readUInt32LE(node))
-      if (flags & NODE.isOverflow) add('overflow', numberAt(value) * pageBytes, PAGE.header + bytes.readUInt32LE(node))
-      if (table === 'free list' && !(flags & NODE.isOverflow)) {
-        // Damage to the lowest byte turns a page number into another plausible one.
-        const end = Math.min(value + bytes.readUInt32LE(node), page + pageBytes)
-        for (let start = value + 8; start < end; start += 8)
-          regions.push({ file: DATA_FILE, start, end: start + 1, part: 'free page number' })
-      }
-      if (flags & NODE.isTable && table === 'catalog') {
-        visit(numberAt(value + TABLE_ROOT), bytes.toString('latin1', key, value).replaceAll('\0', ''), false)
-      }
-    }
+  const contentOf = (file: string) => files.get(file) ?? Buffer.alloc(0)
+  const whole = (file: string, part: string): Region => ({ file, start: 0, end: contentOf(file).length, part })
+  const lists = LIST_FILES.flatMap((file) => decodeList(contentOf(file), file) ?? [])
+  const [newest] = lists.sort((a, b) => b.sequence - a.sequence)
+  const parts = newest?.runs.flat().flatMap((file) => partsOf(file, contentOf(file.name))) ?? []
+  // An earlier trial may have emptied the stub, which only a start rewrites.
+  return [whole(DATA_FILE, 'stub'), ...LIST_FILES.map((file) => whole(file, 'list')), ...parts].filter(
+    ({ end }) => end > 0,
+  )
+}
+
+function partsOf({ name, first, last, index, filter, parity }: FileInfo, bytes: Buffer): readonly Region[] {
+  const region = (part: string, { offset, length }: Omit<Extent, 'checksum'>): Region => ({
+    file: name,
+    start: offset,
+    end: offset + length,
+    part,
+  })
+  const blocks: Region[] = []
+  for (const row = new BlockReader().open(bytes.subarray(index.offset, filter.offset)); row.next(); ) {
+    const keys = { first: blocks.at(-1)?.keys?.last ?? first, last: keyText(row) }
+    blocks.push({ ...region('block', extentIn(row)), table: TABLES[keys.first.charCodeAt(0)]!, keys })
   }
-  const meta = numberAt(META.commit) > numberAt(pageBytes + META.commit) ? 0 : pageBytes
-  regions.push({ file: DATA_FILE, start: meta, end: meta + META.end, part: 'meta page' })
-  for (const field of [META.mapBytes, META.pageBytes, META.freeRoot, META.catalogRoot, META.lastPage, META.commit])
-    regions.push({ file: DATA_FILE, start: meta + field, end: meta + field + 4, part: 'meta field' })
-  visit(numberAt(meta + META.freeRoot), 'free list', true)
-  visit(numberAt(meta + META.catalogRoot), 'catalog', true)
-  return regions
+  const footerStart = parity.offset + parity.length - FOOTER_BYTES
+  return [
+    ...blocks,
+    { ...region('index', index), keys: { first, last } },
+    region('filter', filter),
+    region('parity', { offset: parity.offset, length: footerStart - parity.offset }),
+    region('footer', { offset: footerStart, length: FOOTER_BYTES }),
+  ]
 }
 
 /**

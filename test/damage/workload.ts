@@ -1,4 +1,4 @@
-import { type Database, DecreeError } from '../../client/index.ts'
+import type { Database } from '../../client/index.ts'
 import type { Random } from '../support/random.ts'
 
 /** How many keys have each prefix. Rows under `cold/` are never rewritten, so writes cannot hide their damage. */
@@ -8,7 +8,7 @@ const keysOf = (prefix: keyof typeof KEY_COUNTS) =>
   Array.from({ length: KEY_COUNTS[prefix] }, (_, number) => `${prefix}${String(number).padStart(3, '0')}`)
 
 /** Null means that the key is absent. */
-type Value = string | number | null
+export type Value = string | number | null
 type Rows = readonly (readonly [string, Value])[]
 
 /** A response that contradicts the model. */
@@ -16,26 +16,19 @@ export class WrongAnswer extends Error {}
 
 /** A sequential client that checks every response against an exact model of the store. */
 export class Workload {
-  /** The number of calls that failed with a tolerated error. */
-  errors = 0
+  /** All keys that the model covers, whether they are present or absent. */
+  readonly keys: readonly string[] = PREFIXES.flatMap(keysOf)
   readonly #db: Database
   readonly #random: Random
-  readonly #tolerates: (error: DecreeError) => boolean
   readonly #options: { readonly timeoutMs: number; readonly signal: AbortSignal }
   readonly #model = new Map<string, Value>()
-  /** The rows of a write whose outcome is unknown. No writes follow, so a key has at most two possible values. */
+  /** The rows of a write that is pending or has failed. No writes follow, so a key has at most two possible values. */
   #doubtful = new Map<string, Value>()
   #briefExpiresMs = 0
 
-  constructor(
-    db: Database,
-    random: Random,
-    tolerates: (error: DecreeError) => boolean,
-    options: { readonly timeoutMs: number; readonly signal: AbortSignal },
-  ) {
+  constructor(db: Database, random: Random, options: { readonly timeoutMs: number; readonly signal: AbortSignal }) {
     this.#db = db
     this.#random = random
-    this.#tolerates = tolerates
     this.#options = options
   }
 
@@ -91,30 +84,33 @@ export class Workload {
     }
   }
 
-  /** A large value needs overflow pages. */
+  /** Whether the store may contain this value. */
+  allows(key: string, value: Value): boolean {
+    return value === (this.#model.get(key) ?? null) || value === this.#doubtful.get(key)
+  }
+
+  /** A large value gets a block of several pages. */
   #drawValue(largeShare: number): string {
     const length = this.#random.chance(largeShare) ? this.#random.between(3_000, 10_000) : this.#random.between(10, 120)
     return ''.padEnd(length, `${this.#random.below(2 ** 32)} `)
   }
 
   async #write(text: string, parameters: Record<string, Value | Rows>, rows: Rows): Promise<void> {
-    if (this.#doubtful.size > 0) return
-    const result = await this.#call(text, parameters)
-    if (!(result instanceof DecreeError)) for (const [key, value] of rows) this.#model.set(key, value)
-    else if (result.outcome !== 'none') this.#doubtful = new Map(rows)
+    this.#doubtful = new Map(rows)
+    await this.#call(text, parameters)
+    for (const [key, value] of rows) this.#model.set(key, value)
+    this.#doubtful.clear()
   }
 
   async #get(keys: readonly string[]): Promise<void> {
     const text = 'found = []; for name in $keys { found = found + [get (name)]; } return found;'
     const values = await this.#call<Value[]>(text, { keys })
-    if (values instanceof DecreeError) return
     for (const [index, key] of keys.entries()) this.#check('get', key, values[index] ?? null)
   }
 
   async #scan(prefix: string): Promise<void> {
     const isReverse = this.#random.chance(0.3)
     const rows = await this.#call<Rows>(`return scan $prefix${isReverse ? ' reverse' : ''};`, { prefix })
-    if (rows instanceof DecreeError) return
     const found = new Map(rows)
     const keys = [...new Set([...this.#model.keys(), ...found.keys()])].filter((key) => key.startsWith(prefix)).sort()
     for (const key of keys) this.#check('scan', key, found.get(key) ?? null)
@@ -125,31 +121,21 @@ export class Workload {
 
   /** Rewrites a short-lived key, and checks that the key was not deleted early. Expiry is allowed to be late. */
   async #renewBriefKey(): Promise<void> {
-    if (this.errors > 0) return
     const text = 'found = exists "brief"; put "brief" 1 ttl 300ms; return [found, now(), expires "brief"];'
-    const result = await this.#call<[boolean, number, number]>(text, {})
-    if (result instanceof DecreeError) return
-    const [exists, nowMs, expiresMs] = result
+    const [exists, nowMs, expiresMs] = await this.#call<[boolean, number, number]>(text, {})
     if (!exists && nowMs < this.#briefExpiresMs)
       throw new WrongAnswer(`exists returned false at ${nowMs} for a key that expires at ${this.#briefExpiresMs}`)
     this.#briefExpiresMs = expiresMs
   }
 
   #check(read: string, key: string, found: Value): void {
+    if (this.allows(key, found)) return
     const expected = this.#model.get(key) ?? null
-    if (found === expected || found === this.#doubtful.get(key)) return
     const show = (value: Value) => JSON.stringify(value).slice(0, 30)
     throw new WrongAnswer(`${read} returned ${show(found)} instead of ${show(expected)} for ${key}`)
   }
 
-  /** Returns the program's value or a tolerated error. Throws all other errors. */
-  async #call<T>(text: string, parameters: object): Promise<T | DecreeError> {
-    try {
-      return (await this.#db.run(text, parameters, { ...this.#options, reads: false })).value as T
-    } catch (error) {
-      if (!(error instanceof DecreeError && this.#tolerates(error))) throw error
-      this.errors += 1
-      return error
-    }
+  async #call<T>(text: string, parameters: object): Promise<T> {
+    return (await this.#db.run(text, parameters, { ...this.#options, reads: false })).value as T
   }
 }
