@@ -55,8 +55,8 @@ export function drawDamage(
   const wanted = random.pick(isLarge ? LARGE_KINDS : KINDS)
   for (let draw = 0; ; draw += 1) {
     const kind = draw < DRAWS_MAX ? wanted : 'flip'
-    // Choose the part first, and often the table too, so that small structures are hit as well as large ones.
-    const ofPart = isLarge ? regions : pickGroup(random, regions, 'part')
+    // Choose the part or file first, and often the table too, so that small structures are hit as well as large ones.
+    const ofPart = pickGroup(random, regions, isLarge ? 'file' : 'part')
     const target = random.pick(random.chance(0.4) ? pickGroup(random, ofPart, 'table') : ofPart)
     const liveInFile = live.filter(({ file }) => file === target.file)
     const content = files.get(target.file) ?? Buffer.alloc(0)
@@ -121,7 +121,7 @@ export function describeDamage({ kind, target: { file, part, table }, offset, hi
   return `${kind} ${file} at ${offset} (${part}${table === undefined ? '' : ` in ${table}`}${hit.length > 0 ? ', live' : ''})`
 }
 
-function pickGroup(random: Random, regions: readonly Region[], field: 'part' | 'table'): readonly Region[] {
+function pickGroup(random: Random, regions: readonly Region[], field: 'file' | 'part' | 'table'): readonly Region[] {
   const chosen = random.pick([...new Set(regions.map((region) => region[field]))])
   return regions.filter((region) => region[field] === chosen)
 }
