@@ -72,7 +72,7 @@ export const REGRESSIONS: readonly Regression[] = [
   {
     bug: 'a node kept voting with an older copy of its disk',
     witness: 'reverted disk detected by a peer',
-    seed: 10_731_500_150,
+    seed: 212,
     nodes: 3,
   },
 ]
