@@ -2,6 +2,7 @@ import type { Mutant } from './mutants.ts'
 
 const READER = 'node/store/sorted/file-reader.ts'
 const TABLES = 'node/store/sorted/tables.ts'
+const VERSION = 'node/store/sorted/version.ts'
 
 /** Deliberate bugs in the handling of damaged disks. Run them with `--mutants damage:`. */
 export const DAMAGE_MUTANTS: readonly Mutant[] = [
@@ -10,11 +11,8 @@ export const DAMAGE_MUTANTS: readonly Mutant[] = [
     name: 'damage: a lookup falls through to an older run',
     changes: [
       { file: TABLES, from: 'lost: host.failed', to: 'lost: () => undefined' },
-      {
-        file: 'node/store/sorted/version.ts',
-        from: 'const row = this.#row.open(this.#reader.block(file, extentIn(this.#index)).bytes)',
-        to: 'let row; try { row = this.#row.open(this.#reader.block(file, extentIn(this.#index)).bytes) } catch { continue }',
-      },
+      { file: VERSION, from: 'const run = runs[rank] as Run', to: 'try { const run = runs[rank] as Run' },
+      { file: VERSION, from: '=== 0) return row\n', to: '=== 0) return row } catch {}\n' },
     ],
   },
   mutant('a block is used although the parity cannot correct it', READER, 'if (!isRight) throw', 'if (false) throw'),
