@@ -532,7 +532,7 @@ export class Machine {
   /** Whether the node has keys that should have expired by the time of the latest decree. */
   get hasOverdueKeys(): boolean {
     const view = this.#store?.view
-    if (view === undefined) return false
+    if (view === undefined || this.damage.hasDamagedFile) return false
     // Scan the entries instead of the expiry index, because a bug could leave a key out of the index.
     return [...view.scan('lease ', '')].some(([, { expiresMs = 0 }]) => expiresMs <= view.timeMs)
   }

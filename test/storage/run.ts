@@ -43,7 +43,7 @@ const OPERATIONS: readonly Operation[] = [
 const RUN_MS_MAX = 3_600_000
 /** Nor this many changes of one directory, unless the engine merges forever. */
 const CHANGES_MAX = 300_000
-/** No run needs this many descriptors to keep all its files open. */
+/** With this many descriptors, every run can keep all its files open. */
 const ALL_FILES = 1_000
 
 /** Runs the engine on a simulated disk through a series of processes, and compares every answer with a model. */
@@ -154,7 +154,8 @@ class Simulation {
   #excuse(thrown: unknown, process: Process): void {
     if (!process.isAlive) return
     this.#trace(`error: ${thrown}`)
-    if (process.hasLostFiles && /is missing|ENOENT/.test(String(thrown))) return
+    // Detached tables reject a compaction as if they were closed.
+    if (process.hasLostFiles && /is missing|is closed|ENOENT/.test(String(thrown))) return
     if (String(thrown).endsWith('the disk is full') && this.#uses.fullDisk) return
     if (thrown instanceof StoreError && thrown.code === 'corrupt') {
       if (!this.#damage.mayLose && !process.errors.has('read EIO')) throw thrown
@@ -530,8 +531,7 @@ class Simulation {
       if (!this.#uses.damage) checkErased(this.#directory, earlier, current)
       this.witnesses.add('compaction finished')
     } catch (thrown) {
-      if (thrown !== controller.signal.reason && !life.isStopping && !process.hasLostFiles)
-        this.#excuse(thrown, process)
+      if (thrown !== controller.signal.reason && !life.isStopping) this.#excuse(thrown, process)
     }
     life.isCompacting = false
   }
