@@ -134,11 +134,11 @@ describe('a data directory', () => {
     await tamper(
       'state',
       Buffer.from('state'),
-      State.encode({ ...State.decode(new Uint8Array()), format: 16 }).finish(),
+      State.encode({ ...State.decode(new Uint8Array()), format: 18 }).finish(),
     )
     const error = await rejection()
     expect(error.code).toBe('newer_format')
-    expect(error.message).toMatch(/format 16.* formats up to 15/)
+    expect(error.message).toMatch(/format 18.* formats up to 17/)
   })
 
   it('is rejected if the state record is corrupt', async () => {

@@ -44,8 +44,8 @@ describe('a patch', () => {
   })
 
   it('is rejected if its format is unknown', () => {
-    const bytes = WirePatch.encode({ ...WirePatch.decode(encodePatch(patch)), format: 12 }).finish()
-    expect(() => decodePatch(bytes)).toThrow('a patch of format 12; this node reads formats up to 11')
+    const bytes = WirePatch.encode({ ...WirePatch.decode(encodePatch(patch)), format: 13 }).finish()
+    expect(() => decodePatch(bytes)).toThrow('a patch of format 13; this node reads formats up to 12')
   })
 
   it('is rejected if it is empty or malformed', () => {
