@@ -11,6 +11,7 @@ import {
 } from '../../access/index.ts'
 import type { LoadObserver } from '../host.ts'
 import type { Request, Response } from '../requests.ts'
+import { CredentialLog, isExpiring, problemOf } from './credentials.ts'
 import { OverloadPeriod } from './overload-period.ts'
 import { OTHER_LABEL } from './program-failures.ts'
 import { reportedText } from './program-loads.ts'
@@ -30,15 +31,9 @@ const TICK_MS = 1_000
 const DECAY = 0.9
 /** A program's lead decays faster, so that a single expensive call soon stops being the main program. */
 const LEAD_DECAY = 0.3
-/** A token or certificate is about to expire in the last quarter of its lifetime, but for no longer than this. */
-const EXPIRING_MS_MAX = 14 * 86_400_000
 /** The expiry of a token that has been unused for this long needs no warning. A daily job still counts as a user. */
 const UNUSED_MS = 2 * 86_400_000
 const CHECK_CREDENTIALS_MS = 10_000
-/** The time between two log lines about a credential that expires soon, and about one that is being rejected. */
-const EXPIRING_LOG_MS = 3_600_000
-const REJECTED_LOG_MS = 60_000
-const LINES_PER_CHECK = 10
 
 interface Host {
   tokens(): Tokens | null
@@ -63,13 +58,14 @@ interface Tally extends Counts, Pick<CallerLoad, 'id' | 'kind' | 'name' | 'rejec
   usedAtMs: number
   calledAtMs: number | undefined
   rejectedAtMs: number | undefined
-  loggedAtMs: number
-  loggedRejected: number
 }
 
 /** Counts each caller's calls, costs and failures on one server, for `top`, `doctor`, the metrics and the log. */
 export class CallerLoads implements LoadObserver, ClientObserver {
-  /** The totals of each deployed program, and under `OTHER_LABEL` of those beyond the limit. */
+  /**
+   * The totals of each deployed program, and under `OTHER_LABEL` of those beyond the limit. The metrics need these,
+   * because `ProgramLoads` evicts its counters.
+   */
   readonly programs = new Map<string, { calls: number; cost: number }>()
   /** The totals of all callers without a token, and with an unknown one. They do not fall when a tally is evicted. */
   readonly shared = { none: noCounts(), unknown: noCounts() }
@@ -79,6 +75,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   readonly #tokens = new Lru<Tally>(TOKENS_MAX)
   readonly #others = new Lru<Tally>(OTHERS_MAX)
   readonly #overload: OverloadPeriod
+  readonly #credentialLog: CredentialLog
   #lastId = 0
   #tickedAtMs: number
   #checkedAtMs: number
@@ -88,6 +85,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
     this.#tickedAtMs = this.#host.nowMs()
     this.#checkedAtMs = this.#tickedAtMs
     this.#overload = new OverloadPeriod(() => this.#findHeaviest(), host.warn)
+    this.#credentialLog = new CredentialLog(host.warn)
   }
 
   charge({ caller, kind }: Request, cost: number, program?: Program): void {
@@ -151,7 +149,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
     }
     if (nowMs - this.#checkedAtMs < CHECK_CREDENTIALS_MS) return
     this.#checkedAtMs = nowMs
-    this.#logCredentials(nowMs)
+    this.#credentialLog.check(this.#list(), nowMs, this.#host.wallClockMs())
   }
 
   get status(): Pick<LoadStatus, 'callers' | 'overload'> {
@@ -204,13 +202,8 @@ export class CallerLoads implements LoadObserver, ClientObserver {
   }
 
   #add(key: string, kind: string, name: string, hash = ''): Tally {
-    const counts = { ...noCounts(), recentCost: 0, programLead: 0, loggedRejected: 0 }
-    const times = {
-      usedAtMs: this.#tickedAtMs,
-      calledAtMs: undefined,
-      rejectedAtMs: undefined,
-      loggedAtMs: Number.NEGATIVE_INFINITY,
-    }
+    const counts = { ...noCounts(), recentCost: 0, programLead: 0 }
+    const times = { usedAtMs: this.#tickedAtMs, calledAtMs: undefined, rejectedAtMs: undefined }
     const tally = { id: ++this.#lastId, kind, name, hash, program: undefined, rejectedRecently: 0, ...counts, ...times }
     const among = hash === '' ? this.#others : this.#tokens
     among.add(key, tally, 1)
@@ -221,7 +214,8 @@ export class CallerLoads implements LoadObserver, ClientObserver {
     const connections = new Map<Tally, number>()
     for (const { callers, certificate } of this.listClients()) {
       const tallies = new Set(callers.map((caller) => this.#tallyOf(caller)))
-      if (certificate && this.#isExpiring(certificate)) tallies.add(this.#tallyOfCertificate(certificate))
+      if (certificate && isExpiring(certificate, this.#host.wallClockMs()))
+        tallies.add(this.#tallyOfCertificate(certificate))
       for (const tally of tallies) connections.set(tally, (connections.get(tally) ?? 0) + 1)
     }
     return this.#all.map((tally) => [tally, this.#describe(tally, connections.get(tally))])
@@ -236,9 +230,7 @@ export class CallerLoads implements LoadObserver, ClientObserver {
     if (kind === 'address') problem = rejected > 0 ? 'missing' : ''
     else if (credential === undefined)
       problem = this.#isRevoked(tally) ? 'revoked' : rejected > 0 && name === '' ? 'unknown' : ''
-    else if (token?.isSuspended) problem = 'suspended'
-    else if (!isValid(credential, this.#host.wallClockMs)) problem = 'expired'
-    else if (isUsed && this.#isExpiring(credential)) problem = 'expiring'
+    else problem = problemOf(credential, isUsed, this.#host.wallClockMs())
     return {
       ...{ id, kind, name, calls, cost, failed, rejected, connections, problem },
       rejectedRecently: tally.rejectedRecently,
@@ -250,13 +242,6 @@ export class CallerLoads implements LoadObserver, ClientObserver {
     }
   }
 
-  #isExpiring({ createdMs, expiresMs }: { readonly createdMs: number; readonly expiresMs: number | null }): boolean {
-    return (
-      expiresMs !== null &&
-      expiresMs - this.#host.wallClockMs() < Math.min(EXPIRING_MS_MAX, (expiresMs - createdMs) / 4)
-    )
-  }
-
   #findHeaviest() {
     const all = this.#all
     const total = all.reduce((sum, { recentCost }) => sum + recentCost, 0)
@@ -266,26 +251,6 @@ export class CallerLoads implements LoadObserver, ClientObserver {
       heaviest: this.#describe(heaviest),
       share: heaviest.recentCost / total,
       programName: heaviest.program?.name,
-    }
-  }
-
-  #logCredentials(nowMs: number): void {
-    const due = this.#list().filter(([{ loggedAtMs, loggedRejected }, { problem, rejected }]) =>
-      problem === 'expiring'
-        ? nowMs - loggedAtMs >= EXPIRING_LOG_MS
-        : rejected > loggedRejected && (loggedRejected === 0 || nowMs - loggedAtMs >= REJECTED_LOG_MS),
-    )
-    for (const [tally, { kind, name, problem, rejected, expiresMs }] of due.slice(0, LINES_PER_CHECK)) {
-      const caller = { [kind]: name || undefined }
-      const minutesLeft = Math.round(((expiresMs ?? 0) - this.#host.wallClockMs()) / 60_000)
-      if (problem === 'expiring') this.#host.warn({ ...caller, minutesLeft }, 'the credentials of a client expire soon')
-      else
-        this.#host.warn(
-          { ...caller, problem, count: rejected - tally.loggedRejected },
-          'rejected the credentials of a client',
-        )
-      tally.loggedAtMs = nowMs
-      tally.loggedRejected = rejected
     }
   }
 }
