@@ -44,7 +44,7 @@ export function storageOf(
   | 'flush'
   | 'holdsStorage'
   | 'isBacklogged'
-  | 'isStorageSlow'
+  | 'areSyncsCostly'
   | 'syncMs'
   | 'serve'
   | 'shorten'
@@ -75,7 +75,7 @@ export function storageOf(
     flush: () => store.flush(),
     holdsStorage: () => store.isHeld,
     isBacklogged: () => store.isBacklogged,
-    isStorageSlow: () => store.isSlow,
+    areSyncsCostly: () => store.areSyncsCostly,
     syncMs: () => store.syncMs,
     serve: ({ after: above, cursor }, isUrgent, done) => {
       const deadlineMs = loop.nowMs() + READ_MS_MAX

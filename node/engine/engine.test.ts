@@ -53,7 +53,7 @@ async function open(holdsStorage = () => true, comparisonTicks = 100) {
       },
       holdsStorage,
       isBacklogged: () => false,
-      isStorageSlow: () => false,
+      areSyncsCostly: () => false,
       flush,
       send: (_, message) => void sent.push(message),
       serve: () => undefined,

@@ -175,7 +175,7 @@ export class Engine {
         newEpochId: () => epochIdFrom(host.uuid()),
         isLocalAdmin: (caller) => this.#access.localAdmin(caller.hash, this.config) !== null,
         isBackedBy: (backing) => host.holdsStorage() && this.core?.isBackedBy(backing) === true,
-        isStorageSlow: () => host.isStorageSlow(),
+        areSyncsCostly: () => host.areSyncsCostly(),
         areMembersFar: () => this.#distances.timing.isOn,
         servedMs: () => this.time.servedMs,
         workClock: host.workClock,

@@ -250,7 +250,7 @@ function read(
   //
   // If storage is slow, the read waits only for the writes that it depends on (`layerReadAwaits`). This shortcut is unsafe
   // until the leader is established, because the read could miss a decree inherited from an earlier leader.
-  const awaited = established && context.isStorageSlow() ? layers.layerReadAwaits : layers.newestUnchosen
+  const awaited = established && context.areSyncsCostly() ? layers.layerReadAwaits : layers.newestUnchosen
   const response = awaited === null ? asOf(layers.chosenRevision, result) : result
   const isCertain = established && awaited === null && backing !== undefined && context.isBackedBy(backing)
   if (isCertain) context.respondToRead(counted, response)

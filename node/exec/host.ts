@@ -66,7 +66,7 @@ export interface ExecutorHost {
    * A read normally waits for all pending writes, because that improves batching. On slow storage, it waits only for
    * the writes that it depends on (see `Layers.layerReadAwaits`).
    */
-  isStorageSlow?(): boolean
+  areSyncsCostly?(): boolean
   /**
    * Whether latency between the members is high. Each batch then costs a slow round trip, so the leader builds larger
    * batches. Default: false.
@@ -115,7 +115,7 @@ export interface ExecutionContext extends WriteContext, Pick<AccessRules, 'isLoc
   readonly monitor: ProgramMonitor
   readonly options: ExecutorOptions
   isBackedBy(backing: Backing): boolean
-  isStorageSlow(): boolean
+  areSyncsCostly(): boolean
   respond(respond: Respond, response: Response): void
   /**
    * Responds to a read immediately. Before calling this, confirm that this node was still the leader at the time of the

@@ -352,7 +352,7 @@ class Batch {
       onDiscarded: (key) => this.#orderBy(key),
       shortage: null,
       storesOwners: false,
-      isStorageSlow: () => false,
+      areSyncsCostly: () => false,
       isBackedBy: () => false,
       isLocalAdmin: () => false,
     }

@@ -48,7 +48,7 @@ const RECONNECT_BACKOFF_MS_MAX = 500
 /** A retried request expires this long before its deadline, so that the error reaches the caller in time. */
 const RESPONSE_MARGIN_MS = 50
 /** The costly requests of a batch may take about 50 ms, because all other requests wait for the batch. */
-const COSTLY_TURNS_MAX = 1_000
+const COSTLY_QUANTA_MAX = 1_000
 const REST_POLL_MS = 1
 
 /**
@@ -100,11 +100,11 @@ export function openLane(
       }
       begun += 1
       const works: Work[] = []
-      for (let costlyTurns = 0; works.length < batchMax && costlyTurns < COSTLY_TURNS_MAX; ) {
+      for (let costlyQuanta = 0; works.length < batchMax && costlyQuanta < COSTLY_QUANTA_MAX; ) {
         const next = queue.removeFirst(nowMs)
         if (next === undefined) break
         works.push(next)
-        costlyTurns += (next.turns ?? 1) - 1
+        costlyQuanta += (next.quanta ?? 1) - 1
       }
       const tasks = waiting
       waiting = []

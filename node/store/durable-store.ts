@@ -186,8 +186,8 @@ export class DurableStore {
    * Whether the storage has high write latency. Before responding to a read, the leader normally waits for all pending
    * writes to commit. On slow storage, the leader waits only for the writes that affect the read.
    */
-  get isSlow(): boolean {
-    return this.#storage.isSlow?.() ?? false
+  get areSyncsCostly(): boolean {
+    return this.#storage.areSyncsCostly?.() ?? false
   }
 
   /** See `OpenStorage.syncMs`. */

@@ -17,7 +17,7 @@ import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { saveBackup } from '../../client/admin/backup/backup.ts'
 import { backupName } from '../../client/admin/backup/series.ts'
 import { administer } from '../../client/admin.ts'
-import { Archive } from '../../client/cli/scheduled-backup/archive.ts'
+import { Copier } from '../../client/cli/scheduled-backup/copier.ts'
 import { runClient } from '../../client/testing/run-client.ts'
 import { encodeValue } from '../../client/value.ts'
 import { BackupState } from '../../proto/gen/decree/v1/store.ts'
@@ -200,9 +200,9 @@ describe('the archive command', () => {
     const directory = newDirectory()
     const file = join(directory, backupName(0))
     writeFileSync(file, 'data')
-    const archive = new Archive(directory, ['sh', '-c', script, '{path}'])
-    const outcome = archive.copyNext(0, new AbortController().signal).catch((error: unknown) => error)
-    return outcome.then((error) => ({ file, error: String(error), isCopied: archive.has(file) }))
+    const copier = new Copier(directory, ['sh', '-c', script, '{path}'])
+    const outcome = copier.copyNext(0, new AbortController().signal).catch((error: unknown) => error)
+    return outcome.then((error) => ({ file, error: String(error), isCopied: copier.has(file) }))
   }
 
   it('fails by its exit status, even if a child keeps its output open', async () => {
@@ -262,9 +262,9 @@ describe('the archive command', () => {
     const file = join(directory, backupName(0))
     writeFileSync(file, '')
     truncateSync(file, bytes)
-    const archive = new Archive(directory, [process.execPath, '-e', ''])
-    await archive.copyNext(0, new AbortController().signal)
-    expect(archive.has(file)).toBe(true)
+    const copier = new Copier(directory, [process.execPath, '-e', ''])
+    await copier.copyNext(0, new AbortController().signal)
+    expect(copier.has(file)).toBe(true)
   })
 
   it.each([

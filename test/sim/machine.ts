@@ -651,7 +651,7 @@ export class Machine {
       },
       holdsStorage: storage.holdsStorage,
       isBacklogged: storage.isBacklogged,
-      isStorageSlow: storage.isStorageSlow,
+      areSyncsCostly: storage.areSyncsCostly,
       syncMs: () => storage.syncMs?.() ?? 0,
       serve: (request, isUrgent, done) => {
         const serve = (): void => {

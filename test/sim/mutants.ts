@@ -700,14 +700,14 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a session is never scheduled a second time',
     'node/exec/scheduling/fair-lanes.ts',
-    'if (!this.#dropIfEmpty(key)) this.#enter(key, turns)',
+    'if (!this.#dropIfEmpty(key)) this.#enter(key, quanta)',
     'this.#lanes.delete(key)',
   ),
   mutant(
     'costly: requests take turns whatever they cost',
     'node/exec/scheduling/fair-lanes.ts',
-    'if (turns === 1) return',
-    'if (turns > 0) return',
+    'if (quanta === 1) return',
+    'if (quanta > 0) return',
   ),
   mutant('costly: a suspended token still works', 'node/access/token.ts', '!isSuspended && ', ''),
   mutant(

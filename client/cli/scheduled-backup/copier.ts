@@ -25,7 +25,7 @@ const ERROR_CHARACTERS_MAX = 500
  * Copies each finished file of a backup directory elsewhere, by running the operator's command. The latest backup and its
  * changes come first, so that a long backlog does not delay the newest state.
  */
-export class Archive {
+export class Copier {
   /** The time up to which the copies are complete, or 0 if that is not known yet. */
   copiedMs = 0
   readonly #directory: string

@@ -9,8 +9,8 @@ import { backupName, OPEN, parseName } from '../../admin/backup/series.ts'
 import { undefinedIfMissing } from '../../admin/backup/whole-file.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
-import type { Archive } from './archive.ts'
 import type { ChangeRecorder } from './change-recorder.ts'
+import type { Copier } from './copier.ts'
 import { Gap } from './recorder-state.ts'
 import type { Result, SavedBackup, Task } from './writer-state.ts'
 
@@ -23,15 +23,15 @@ const GAP_AGE_MS_MAX = 600_000
 export class Recording {
   recorder: ChangeRecorder | undefined
   readonly #directory: string
-  readonly #archive: Archive | undefined
+  readonly #copier: Copier | undefined
   readonly #connect: () => Promise<ChangeRecorder>
   /** The sizes of the files that the latest state needs; -1 means not yet created. */
   #sizes = new Map<string, number>()
   #lastFile: ReturnType<typeof parseName>
 
-  constructor(directory: string, archive: Archive | undefined, connect: () => Promise<ChangeRecorder>) {
+  constructor(directory: string, copier: Copier | undefined, connect: () => Promise<ChangeRecorder>) {
     this.#directory = directory
-    this.#archive = archive
+    this.#copier = copier
     this.#connect = connect
   }
 
@@ -123,7 +123,7 @@ export class Recording {
     for (const [index, { path, isOpen }] of files.entries()) {
       if (!isOpen || path === this.recorder?.path) continue
       const neighbours = { previous: nameAt(index - 1), next: nameAt(index + 1) }
-      await finishChangeFile(path, neighbours, checkCompression).finally(() => this.#archive?.fileAdded())
+      await finishChangeFile(path, neighbours, checkCompression).finally(() => this.#copier?.fileAdded())
     }
   }
 
@@ -148,7 +148,7 @@ export class Recording {
     // If the previous file was moved away, reusing its name would let one of the two overwrite the other.
     let number = 1 + Math.max(last?.number ?? 0, this.#lastFile?.namedMs === namedMs ? this.#lastFile.number : 0)
     const pathOf = () => join(this.#directory, `${backupName(namedMs)}.changes-${number}`)
-    while (this.#archive?.has(pathOf())) number += 1
+    while (this.#copier?.has(pathOf())) number += 1
     return pathOf()
   }
 }

@@ -8,7 +8,7 @@ const UNREACHABLE = new DecreeError('unreachable', 'no node responds')
 
 /** Starts a writer whose latest backup is recent, and lets it try to resume. Tasks run until the test ends them. */
 function resumingWriter() {
-  const state = createWriterState({ everyMs: 3_600_000, isContinuous: true, hasArchive: false, lastCopiesMs: 0 })
+  const state = createWriterState({ everyMs: 3_600_000, isContinuous: true, hasCopier: false, lastCopiesMs: 0 })
   const around = { nowMs: 0, recorder: undefined, isRoomDue: false, isReplacementDue: false, hasFilesToCopy: false }
   const running = new Map<Task['type'], Task>()
   const step = (event: WriterEvent) => {

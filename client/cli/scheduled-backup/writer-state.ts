@@ -25,7 +25,7 @@ const LAST_COPY_FAILURES_MAX = 3
 export interface WriterSettings {
   readonly everyMs: number
   readonly isContinuous: boolean
-  readonly hasArchive: boolean
+  readonly hasCopier: boolean
   /** The additional time for the last copies. */
   readonly lastCopiesMs: number
 }
@@ -97,7 +97,7 @@ const LANES = {
   ...({ lock: 'job', read: 'job', name: 'job', save: 'job', compare: 'job', prune: 'job' } as const),
   ...({ resume: 'recording', startFile: 'recording', startDraft: 'recording', adopt: 'recording' } as const),
   ...({ check: 'recording', finishFiles: 'recording', close: 'recording' } as const),
-  ...({ renew: 'lease', measure: 'space', makeRoom: 'room', copy: 'archive', writeMetrics: 'metrics' } as const),
+  ...({ renew: 'lease', measure: 'space', makeRoom: 'room', copy: 'copier', writeMetrics: 'metrics' } as const),
 } satisfies Record<Task['type'], string>
 
 type Lane = (typeof LANES)[Task['type']]
@@ -184,7 +184,7 @@ export function createWriterState(settings: WriterSettings): WriterState {
     job: { name: 'locking' },
     recording: settings.isContinuous ? { name: 'resuming', atMs: 0 } : { name: 'off' },
     busy: new Set(),
-    dueMs: { job: 0, recording: 0, lease: 0, space: 0, room: 0, archive: 0, metrics: 0 },
+    dueMs: { job: 0, recording: 0, lease: 0, space: 0, room: 0, copier: 0, metrics: 0 },
     gapDueMs: 0,
     backupBeganMs: 0,
     copyDelayMs: STEP_MS,
@@ -202,7 +202,7 @@ export function stepWriter(state: WriterState, event: WriterEvent, around: Surro
   if (state.life.name === 'ended') return []
   const effects: WriterEffect[] = []
   if (event.type === 'stop' && state.life.name === 'running') state.life = { name: 'stopping', sinceMs: around.nowMs }
-  if (event.type === 'stop') state.dueMs.archive = 0
+  if (event.type === 'stop') state.dueMs.copier = 0
   if (event.type === 'failed' && (event.error instanceof DirectoryInUse || isStarting(state.job, event.task)))
     return exit(state, event.error)
   if (event.type === 'done' || event.type === 'failed') {
@@ -307,7 +307,7 @@ function succeeded(
       break
     case 'copied':
       state.copyDelayMs = STEP_MS
-      state.dueMs.archive = result.hasMore ? nowMs : nowMs + STEP_MS
+      state.dueMs.copier = result.hasMore ? nowMs : nowMs + STEP_MS
       break
   }
 }
@@ -330,9 +330,9 @@ function failed(
     if (recording.name === 'drafting') state.recording = { name: 'closing', next: AWAITING_BACKUP }
   } else if (topic === 'prune') concludeJob(state)
   else if (topic === 'finishFiles') state.files = 'failed'
-  else if (topic === 'archive') {
+  else if (topic === 'copier') {
     state.copyDelayMs = Math.min(2 * state.copyDelayMs, COPY_DELAY_MS_MAX)
-    state.dueMs.archive = nowMs + (life.name === 'running' ? state.copyDelayMs : STEP_MS)
+    state.dueMs.copier = nowMs + (life.name === 'running' ? state.copyDelayMs : STEP_MS)
     if (life.name === 'copying') life.failures += 1
   }
 }
@@ -382,7 +382,7 @@ function continueStop(state: WriterState, { nowMs, hasFilesToCopy }: Surrounding
   const error = isRecorded
     ? undefined
     : new DecreeError('timeout', 'the backup stopped before it could record the latest changes')
-  if (!settings.hasArchive) return exit(state, error)
+  if (!settings.hasCopier) return exit(state, error)
   state.life = { name: 'copying', untilMs: nowMs + settings.lastCopiesMs, error, failures: 0 }
   const warning = `waiting up to ${durationText(settings.lastCopiesMs)} for the last copies`
   return [...(error ? [{ type: 'abandon', error } as const] : []), { type: 'warn', warning }]
@@ -393,10 +393,10 @@ function exit(state: WriterState, error: DecreeError | undefined): readonly Writ
   return [{ type: 'exit', error }]
 }
 
-/** Each returns the next task of a free lane. The recording comes first, because it can let the job continue. */
+/** Each advances the state, and returns the next task of a free lane. The recording comes first, because it can let the job continue. */
 const PLANS: readonly (readonly [Lane, (state: WriterState, around: Surroundings) => Task | undefined])[] = [
-  ['recording', planRecording],
-  ['job', planJob],
+  ['recording', advanceRecording],
+  ['job', advanceJob],
   ['lease', (state, { nowMs }) => (isDue(state, 'lease', nowMs, RENEWAL_MS) ? { type: 'renew' } : undefined)],
   ['space', (state, { nowMs }) => (isDue(state, 'space', nowMs, STEP_MS) ? { type: 'measure' } : undefined)],
   [
@@ -404,7 +404,7 @@ const PLANS: readonly (readonly [Lane, (state: WriterState, around: Surroundings
     (state, { nowMs, isRoomDue }) =>
       isRoomDue && isDue(state, 'room', nowMs, STEP_MS) ? { type: 'makeRoom' } : undefined,
   ],
-  ['archive', planCopy],
+  ['copier', planCopy],
   ['metrics', planMetrics],
 ]
 
@@ -416,7 +416,7 @@ function isDue({ job, dueMs }: WriterState, lane: Lane, nowMs: number, intervalM
   return true
 }
 
-function planRecording(state: WriterState, { nowMs, recorder }: Surroundings): Task | undefined {
+function advanceRecording(state: WriterState, { nowMs, recorder }: Surroundings): Task | undefined {
   const { job, life } = state
   if (isStarting(job)) return undefined
   if (life.name === 'copying' && state.recording.name !== 'off')
@@ -446,7 +446,7 @@ function planRecording(state: WriterState, { nowMs, recorder }: Surroundings): T
   return recording.name === 'recording' ? { type: 'check', isLast: life.name !== 'running' } : undefined
 }
 
-function planJob(state: WriterState, { nowMs, isReplacementDue }: Surroundings): Task | undefined {
+function advanceJob(state: WriterState, { nowMs, isReplacementDue }: Surroundings): Task | undefined {
   const { job, recording, settings, dueMs } = state
   if (job.name === 'locking') return { type: 'lock' }
   if (job.name === 'reading') return { type: 'read' }
@@ -466,7 +466,7 @@ function planJob(state: WriterState, { nowMs, isReplacementDue }: Surroundings):
 }
 
 function planCopy(state: WriterState, { nowMs }: Surroundings): Task | undefined {
-  const isCopyDue = state.settings.hasArchive && isDue(state, 'archive', nowMs, STEP_MS)
+  const isCopyDue = state.settings.hasCopier && isDue(state, 'copier', nowMs, STEP_MS)
   return isCopyDue ? { type: 'copy', finishedMs: state.finishedMs } : undefined
 }
 

@@ -17,8 +17,8 @@ import { DecreeError } from '../../errors.ts'
 import { encodeProgram } from '../../program/program.ts'
 import type { Session } from '../../session/session.ts'
 import { decodeValue } from '../../value.ts'
-import { Archive } from './archive.ts'
 import { ChangeRecorder } from './change-recorder.ts'
+import { Copier } from './copier.ts'
 import { Lease } from './lease.ts'
 import { Recording } from './recording.ts'
 import { describeOverdueFiles, Retention } from './retention.ts'
@@ -53,7 +53,7 @@ export interface WriterOptions {
   readonly maxAgeMs?: number | undefined
   /** Whether to record the changes between the backups. Default false. */
   readonly continuous?: boolean | undefined
-  /** A program and its arguments that copy a finished file elsewhere. See `Archive`. */
+  /** A program and its arguments that copy a finished file elsewhere. See `Copier`. */
   readonly archiveCommand?: readonly string[] | undefined
   /** The space that must stay free on the directory's file system. See `SpaceBudget`. */
   readonly minFreeBytes?: number | undefined
@@ -82,11 +82,11 @@ export class BackupWriter {
   readonly #state: WriterState
   readonly #lease: Lease
   readonly #retention: Retention
-  readonly #archive: Archive | undefined
+  readonly #copier: Copier | undefined
   readonly #space: SpaceBudget
   readonly #recording: Recording
   readonly #halt = new AbortController()
-  readonly #isPending = (path: string) => this.#archive?.has(path) === false
+  readonly #isPending = (path: string) => this.#copier?.has(path) === false
   #abortBackup = new AbortController()
 
   /** `access` is called for each connection, because tokens may be rotated. */
@@ -95,13 +95,13 @@ export class BackupWriter {
     this.#access = access
     this.#directory = directory
     this.#options = options
-    this.#state = createWriterState({ everyMs, isContinuous: continuous, hasArchive: !!archiveCommand, lastCopiesMs })
+    this.#state = createWriterState({ everyMs, isContinuous: continuous, hasCopier: !!archiveCommand, lastCopiesMs })
     this.#lease = new Lease(directory)
     // Files are deleted only after each backup, so those that would exceed the limit before the next one must go too.
     this.#retention = new Retention(directory, options.keep, maxAgeMs && maxAgeMs - everyMs)
     this.#space = new SpaceBudget(directory, options.keepMin ?? options.keep, options.minFreeBytes)
-    this.#archive = archiveCommand && new Archive(directory, archiveCommand)
-    this.#recording = new Recording(directory, this.#archive, async () => {
+    this.#copier = archiveCommand && new Copier(directory, archiveCommand)
+    this.#recording = new Recording(directory, this.#copier, async () => {
       const recorder = await ChangeRecorder.open(await access(), (bytes) => this.#space.checkRecording(bytes))
       if (this.#halt.signal.aborted) await recorder.close()
       return recorder
@@ -153,7 +153,7 @@ export class BackupWriter {
       recorder: this.#recording.recorder?.status(this.#options.fileMs ?? FILE_MS),
       isRoomDue: this.#space.isRoundDue,
       isReplacementDue: this.#space.isReplacementDue,
-      hasFilesToCopy: this.#archive?.isComplete === false,
+      hasFilesToCopy: this.#copier?.isComplete === false,
     }
   }
 
@@ -163,7 +163,7 @@ export class BackupWriter {
     switch (task.type) {
       case 'lock':
         await this.#lease.hold(signal)
-        await this.#archive?.load()
+        await this.#copier?.load()
         await this.#space.backupsChanged()
         return this.#measureSpace()
       case 'read': {
@@ -211,10 +211,10 @@ export class BackupWriter {
       case 'makeRoom':
         return this.#warn(await this.#space.makeRoom(this.#retention, this.#isPending))
       case 'copy':
-        return { type: 'copied', hasMore: (await this.#archive?.copyNext(task.finishedMs, signal)) === true }
+        return { type: 'copied', hasMore: (await this.#copier?.copyNext(task.finishedMs, signal)) === true }
       case 'writeMetrics': {
         const { everyMs, continuous } = this.#options
-        const more = { archivedMs: this.#archive?.copiedMs, isSpaceLow: this.#space.isLow }
+        const more = { archivedMs: this.#copier?.copiedMs, isSpaceLow: this.#space.isLow }
         return writeMetricsFile(this.#directory, task.latestMs, everyMs, continuous ? task.recordedMs : undefined, more)
       }
       default:
@@ -264,7 +264,7 @@ export class BackupWriter {
     this.#abortBackup = new AbortController()
     const signal = AbortSignal.any([this.#halt.signal, this.#abortBackup.signal])
     const file = join(this.#directory, backupName(namedMs))
-    // Neither a restore nor the archive may find a backup that is then discarded.
+    // Neither a restore nor the copier may find a backup that is then discarded.
     const unverified = `${file}.partial-unverified`
     try {
       const made = await backUp({ ...(await this.#access()), signal }, unverified, {
@@ -279,7 +279,7 @@ export class BackupWriter {
       const { origin } = await readBackup({ path: unverified, namedMs })
       await rename(unverified, file)
       await syncDirectoryAsync(this.#directory)
-      this.#archive?.fileAdded()
+      this.#copier?.fileAdded()
       return { namedMs, summary: { ...made, file }, origin, keys }
     } catch (error) {
       await rm(unverified, { force: true })

@@ -97,7 +97,7 @@ describe('restoring a backup', () => {
 
   it('holds reads until the last chunk is chosen', () => {
     const cluster = new LoneCluster().lead()
-    cluster.isStorageSlow = true
+    cluster.areSyncsCostly = true
     expect(submitChunk(cluster, chunk(0, 3))).toBe(3)
     restore(cluster, chunk(3, 4))
     cluster.propose()

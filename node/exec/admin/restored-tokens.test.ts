@@ -87,7 +87,7 @@ it('an undone restore leaves no tokens', () => {
 })
 
 it("a read with a new token waits until the token's decree is chosen", () => {
-  cluster.isStorageSlow = true
+  cluster.areSyncsCostly = true
   const request = { type: 'add', token: admin(NEW) } as const
   cluster.executor.administer({ type: 'tokens', request, caller: NOBODY }, () => undefined, cluster.nowMs)
   cluster.propose()

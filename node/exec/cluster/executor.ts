@@ -125,7 +125,7 @@ export class Executor {
       respondToRead: (respond, response) => {
         this.#respond({ respond, response })
         const leaderState = this.#leaderState
-        leaderState?.waitEstimator.responded(1, leaderState.pending + this.#backlog.ready.turns, this.#nowMs)
+        leaderState?.waitEstimator.responded(1, leaderState.pending + this.#backlog.ready.quanta, this.#nowMs)
       },
       charge: (request, cost, program) => {
         this.#cost += cost
@@ -137,7 +137,7 @@ export class Executor {
       storesOwners: true,
       isLocalAdmin: (caller) => host.isLocalAdmin?.(caller) === true,
       isBackedBy: (backing) => host.isBackedBy?.(backing) === true,
-      isStorageSlow: () => host.isStorageSlow?.() === true,
+      areSyncsCostly: () => host.areSyncsCostly?.() === true,
       shortage: null,
       keepAlive: () => host.keepAlive?.(),
     }
@@ -461,7 +461,7 @@ export class Executor {
   get wantsRound(): boolean {
     const leaderState = this.#leaderState
     if (leaderState?.established !== true) return false
-    return leaderState.wantsRound || (leaderState.reads.hasReadAwaitingRound && this.#context.isStorageSlow())
+    return leaderState.wantsRound || (leaderState.reads.hasReadAwaitingRound && this.#context.areSyncsCostly())
   }
 
   /**
@@ -547,7 +547,7 @@ export class Executor {
   /** Rejects a request because too many are waiting. */
   #rejectOverloaded(respond: Respond): void {
     if (this.#leaderState?.established) this.#host.observer?.overloaded(1)
-    const waitMs = this.#leaderState?.waitEstimator.expectedMs(this.#backlog.ready.turns) ?? 0
+    const waitMs = this.#leaderState?.waitEstimator.expectedMs(this.#backlog.ready.quanta) ?? 0
     this.#respond({ respond, response: overloadedFailure('too many requests are waiting on this node', waitMs) })
   }
 
@@ -618,9 +618,9 @@ export class Executor {
     if (isDone) {
       const startMs = Math.min(Math.max(this.#nowMs, this.#workedUntilMs), this.#nowMs + TURN_MS_MAX)
       this.#workedUntilMs = startMs + stepMs
-      const turns = this.#backlog.ready.executed(executed.request, cost, startMs, stepMs)
-      this.#backlog.ready.charge(turns)
-      this.#leaderState?.waitEstimator.executed(turns)
+      const quanta = this.#backlog.ready.executed(executed.request, cost, startMs, stepMs)
+      this.#backlog.ready.charge(quanta)
+      this.#leaderState?.waitEstimator.executed(quanta)
     }
     this.#streak.charge(executed, stepMs, this.#nowMs)
     this.#busyMs += Math.max(1, stepMs)
@@ -635,7 +635,7 @@ export class Executor {
       count += 1
       this.#budget.charge()
     }
-    leaderState.waitEstimator.responded(count, leaderState.pending + this.#backlog.ready.turns, this.#nowMs)
+    leaderState.waitEstimator.responded(count, leaderState.pending + this.#backlog.ready.quanta, this.#nowMs)
   }
 
   #dropLeaderState(leaderState: LeaderState, leader: Leader | null): void {

@@ -60,7 +60,7 @@ test('a read that saw the layer in flight waits for its slot as well as for a ro
 
 test('with a slow disk, a read of unrelated keys waits for neither the pending slot nor earlier reads', () => {
   const cluster = settled()
-  cluster.isStorageSlow = true
+  cluster.areSyncsCostly = true
   cluster.run('l2', 1, 'put b B')
   const reader = cluster.run('l3', 1, 'get b')
   const other = cluster.run('l4', 1, 'get a')
@@ -81,7 +81,7 @@ test('with a slow disk, a read of unrelated keys waits for neither the pending s
 
 test('a scan waits for the slot in flight, and every read does if other nodes may respond first', () => {
   const cluster = settled()
-  cluster.isStorageSlow = true
+  cluster.areSyncsCostly = true
   cluster.run('l2', 1, 'put b B')
   cluster.propose()
   const scan = cluster.run('l3', 1, 'keys x')

@@ -1,3 +1,4 @@
+import { assert } from '../../core/assert.ts'
 import { Fifo } from '../../shared/fifo.ts'
 import type { Request } from '../requests.ts'
 
@@ -5,60 +6,60 @@ import type { Request } from '../requests.ts'
 
 interface Item {
   readonly request: Request
-  /** The request's expected cost, in turns (see `RequestCosts`). Default: 1. */
-  readonly turns?: number | undefined
+  /** The request's expected cost, in quanta (see `RequestCosts`). Default: 1. */
+  readonly quanta?: number | undefined
 }
 
-const turnsOf = (item: Item): number => item.turns ?? 1
-const totalTurns = (items: readonly Item[]): number => items.reduce((sum, item) => sum + turnsOf(item), 0)
+const quantaOf = (item: Item): number => item.quanta ?? 1
+const totalQuanta = (items: readonly Item[]): number => items.reduce((sum, item) => sum + quantaOf(item), 0)
 
 /** A queue of requests with a scheduling policy. The other methods are those of `Fifo`. */
 export interface Lane<T extends Item> extends Pick<Fifo<T>, 'length' | 'push' | 'removeFirst' | 'putBack' | 'takeIf'> {
   /** The expected cost of all queued requests. */
-  readonly turns: number
-  /** Estimates the cost of the queued requests that would run before `request`, whose own cost is `turns`. */
-  ahead(request: Request, turns: number): number
+  readonly quanta: number
+  /** Estimates the cost of the queued requests that would run before `request`, whose own cost is `quanta`. */
+  ahead(request: Request, quanta: number): number
   /** Reports the actual cost of the request that `removeFirst` has just returned. */
-  charge?(turns: number): void
+  charge?(quanta: number): void
 }
 
 export class FifoLane<T extends Item> extends Fifo<T> implements Lane<T> {
-  turns = 0
+  quanta = 0
 
   ahead(): number {
-    return this.turns
+    return this.quanta
   }
 
   override push(item: T): void {
     super.push(item)
-    this.turns += turnsOf(item)
+    this.quanta += quantaOf(item)
   }
 
   override removeFirst(): T | undefined {
     const item = super.removeFirst()
-    if (item !== undefined) this.turns -= turnsOf(item)
+    if (item !== undefined) this.quanta -= quantaOf(item)
     return item
   }
 
   override putBack(item: T): void {
     super.putBack(item)
-    this.turns += turnsOf(item)
+    this.quanta += quantaOf(item)
   }
 
   override takeIf(isTaken: (item: T) => boolean): readonly T[] {
     const taken = super.takeIf(isTaken)
-    this.turns -= totalTurns(taken)
+    this.quanta -= totalQuanta(taken)
     return taken
   }
 }
 
-/** A key that stays out of the ring for a number of rounds, to pay for a request that costs as many turns. */
+/** A key that stays out of the ring for a number of rounds, to pay for a request that costs as many quanta. */
 interface Deferred {
   readonly key: string
-  readonly turns: number
+  readonly quanta: number
   readonly dueRound: number
-  /** The value of `#totalTurns` when the key was deferred. */
-  readonly sinceTurns: number
+  /** The value of `#totalQuanta` when the key was deferred. */
+  readonly sinceQuanta: number
 }
 
 /**
@@ -69,7 +70,7 @@ const WAIT_FACTOR_MAX = 16
 
 /**
  * Gives each key a lane, and serves the lanes in turn, one request at a time. As in deficit round robin, a request that
- * costs n turns makes its lane wait for n rounds. A new lane pays in advance for the expected cost of its first request,
+ * costs n quanta makes its lane wait for n rounds. A new lane pays in advance for the expected cost of its first request,
  * because a caller could otherwise avoid paying by sending one request at a time.
  */
 export class RoundRobin<T extends Item, Inner extends Lane<T> = Lane<T>> implements Lane<T> {
@@ -86,14 +87,14 @@ export class RoundRobin<T extends Item, Inner extends Lane<T> = Lane<T>> impleme
   /** The same entries, oldest first. */
   readonly #byAge = new Set<Deferred>()
   /** The cost of all served requests, and its value when a lane was last served because of its age. */
-  #totalTurns = 0
-  #agedAtTurns = 0
-  /** Advances by 1 when as many turns have been served as there are lanes. */
+  #totalQuanta = 0
+  #agedAtQuanta = 0
+  /** Advances by 1 when as many quanta have been served as there are lanes. */
   #round = 0
   /** The cost of the request that was just served, or 0 if the first key of the ring still has its turn. */
-  #servedTurns = 0
+  #servedQuanta = 0
   length = 0
-  turns = 0
+  quanta = 0
 
   constructor(keyOf: (request: Request) => string, createLane: () => Inner) {
     this.#keyOf = keyOf
@@ -104,46 +105,49 @@ export class RoundRobin<T extends Item, Inner extends Lane<T> = Lane<T>> impleme
     return this.#lanes.get(this.#keyOf(request))
   }
 
-  ahead(request: Request, turns: number): number {
+  ahead(request: Request, quanta: number): number {
     const lane = this.laneOf(request)
     const others = this.#lanes.size - (lane === undefined ? 0 : 1)
-    const own = lane?.ahead(request, turns) ?? 0
-    return own + Math.min(this.turns - (lane?.turns ?? 0), (own + turns) * others)
+    const own = lane?.ahead(request, quanta) ?? 0
+    return own + Math.min(this.quanta - (lane?.quanta ?? 0), (own + quanta) * others)
   }
 
   push(item: T): void {
     const key = this.#keyOf(item.request)
-    if (!this.#lanes.has(key)) this.#enter(key, turnsOf(item))
+    if (!this.#lanes.has(key)) this.#enter(key, quantaOf(item))
     this.#laneFor(key).push(item)
     this.length += 1
-    this.turns += turnsOf(item)
+    this.quanta += quantaOf(item)
   }
 
   /** Whether `removeFirst` would return a request. */
-  hasNext(turnsMax: number): boolean {
-    const isFirstReady = this.#servedTurns <= turnsMax && Boolean(this.#firstLane?.length)
-    return isFirstReady || this.#ring.length > 1 || this.#deferred.some(({ turns }) => turns <= turnsMax)
+  hasNext(quantaMax: number): boolean {
+    const isFirstReady = this.#servedQuanta <= quantaMax && Boolean(this.#firstLane?.length)
+    return isFirstReady || this.#ring.length > 1 || this.#deferred.some(({ quanta }) => quanta <= quantaMax)
   }
 
-  /** Skips the lanes that are paying for more than `turnsMax` turns. */
-  removeFirst(turnsMax = Number.POSITIVE_INFINITY): T | undefined {
+  /** Skips the lanes that are paying for more than `quantaMax` quanta. */
+  removeFirst(quantaMax = Number.POSITIVE_INFINITY): T | undefined {
     // A request that was put back must be next.
-    const mayOvertake = this.#servedTurns > 0
+    const mayOvertake = this.#servedQuanta > 0
     this.#rotate()
-    if (this.#deferred.length > 0) this.#admitDeferred(turnsMax, mayOvertake)
+    if (this.#deferred.length > 0) this.#admitDeferred(quantaMax, mayOvertake)
     const item = this.#firstLane?.removeFirst()
     if (item === undefined) return undefined
-    this.#servedTurns = turnsOf(item)
+    this.#servedQuanta = quantaOf(item)
     this.length -= 1
-    this.turns -= turnsOf(item)
-    if (this.length === 0) this.#rotate()
+    this.quanta -= quantaOf(item)
+    if (this.length > 0) return item
+    this.#rotate()
+    const left = { lanes: this.#lanes.size, quanta: this.quanta }
+    assert(left.lanes === 0 && left.quanta === 0, 'an empty queue has no lanes and no cost', left)
     return item
   }
 
-  charge(turns: number): void {
-    if (this.#servedTurns === 0) return
-    this.#servedTurns = turns
-    this.#firstLane?.charge?.(turns)
+  charge(quanta: number): void {
+    if (this.#servedQuanta === 0) return
+    this.#servedQuanta = quanta
+    this.#firstLane?.charge?.(quanta)
   }
 
   putBack(item: T): void {
@@ -152,9 +156,9 @@ export class RoundRobin<T extends Item, Inner extends Lane<T> = Lane<T>> impleme
     if (this.#ring.first !== key) this.#rotate()
     if (!this.#lanes.has(key)) this.#ring.putBack(key)
     this.#laneFor(key).putBack(item)
-    this.#servedTurns = 0
+    this.#servedQuanta = 0
     this.length += 1
-    this.turns += turnsOf(item)
+    this.quanta += quantaOf(item)
   }
 
   takeIf(isTaken: (item: T) => boolean): readonly T[] {
@@ -169,7 +173,7 @@ export class RoundRobin<T extends Item, Inner extends Lane<T> = Lane<T>> impleme
     for (const each of this.#deferred) if (!this.#lanes.has(each.key)) this.#byAge.delete(each)
     this.#deferred = this.#deferred.filter((each) => this.#byAge.has(each))
     this.length -= taken.length
-    this.turns -= totalTurns(taken)
+    this.quanta -= totalQuanta(taken)
     return taken
   }
 
@@ -188,21 +192,21 @@ export class RoundRobin<T extends Item, Inner extends Lane<T> = Lane<T>> impleme
   }
 
   /** Adds a key to the back of the ring, or defers it. */
-  #enter(key: string, turns: number): void {
-    if (turns === 1) return this.#ring.push(key)
-    const dueRound = this.#round + turns
+  #enter(key: string, quanta: number): void {
+    if (quanta === 1) return this.#ring.push(key)
+    const dueRound = this.#round + quanta
     const at = this.#deferred.findLastIndex((other) => other.dueRound <= dueRound)
-    const deferred = { key, turns, dueRound, sinceTurns: this.#totalTurns }
+    const deferred = { key, quanta, dueRound, sinceQuanta: this.#totalQuanta }
     this.#deferred.splice(at + 1, 0, deferred)
     this.#byAge.add(deferred)
   }
 
   /** Moves the next deferred key to the front of the ring, if the key is due or old, or if the ring is empty. */
-  #admitDeferred(turnsMax: number, mayOvertake: boolean): void {
+  #admitDeferred(quantaMax: number, mayOvertake: boolean): void {
     const isIdle = this.#ring.length === 0
     const isDue = ({ dueRound }: Deferred) => isIdle || (mayOvertake && dueRound <= this.#round)
-    const aged = isIdle || mayOvertake ? this.#takeAged(turnsMax) : undefined
-    const next = aged ?? this.#deferred.find((each) => each.turns <= turnsMax || !isDue(each))
+    const aged = isIdle || mayOvertake ? this.#takeAged(quantaMax) : undefined
+    const next = aged ?? this.#deferred.find((each) => each.quanta <= quantaMax || !isDue(each))
     if (next === undefined || (next !== aged && !isDue(next))) return
     this.#deferred.splice(this.#deferred.indexOf(next), 1)
     this.#byAge.delete(next)
@@ -210,24 +214,24 @@ export class RoundRobin<T extends Item, Inner extends Lane<T> = Lane<T>> impleme
   }
 
   /** The wait restarts for each such lane, so that many old lanes together take no more than one. */
-  #takeAged(turnsMax: number): Deferred | undefined {
+  #takeAged(quantaMax: number): Deferred | undefined {
     const [oldest] = this.#byAge
-    if (oldest === undefined || oldest.turns > turnsMax) return undefined
-    const waitedTurns = this.#totalTurns - Math.max(oldest.sinceTurns, this.#agedAtTurns)
-    if (waitedTurns < WAIT_FACTOR_MAX * oldest.turns) return undefined
-    this.#agedAtTurns = this.#totalTurns
+    if (oldest === undefined || oldest.quanta > quantaMax) return undefined
+    const waitedQuanta = this.#totalQuanta - Math.max(oldest.sinceQuanta, this.#agedAtQuanta)
+    if (waitedQuanta < WAIT_FACTOR_MAX * oldest.quanta) return undefined
+    this.#agedAtQuanta = this.#totalQuanta
     return oldest
   }
 
   /** Ends the turn of the key that was just served. */
   #rotate(): void {
-    const turns = this.#servedTurns
-    const key = turns > 0 ? this.#ring.removeFirst() : undefined
-    this.#servedTurns = 0
+    const quanta = this.#servedQuanta
+    const key = quanta > 0 ? this.#ring.removeFirst() : undefined
+    this.#servedQuanta = 0
     if (key === undefined) return
-    const rounds = turns / this.#lanes.size
-    this.#totalTurns += turns
-    if (!this.#dropIfEmpty(key)) this.#enter(key, turns)
+    const rounds = quanta / this.#lanes.size
+    this.#totalQuanta += quanta
+    if (!this.#dropIfEmpty(key)) this.#enter(key, quanta)
     this.#round += rounds
   }
 
@@ -258,15 +262,15 @@ export class PriorityLane<T extends Item> implements Lane<T> {
     return this.urgent.length + this.#ordinary.length
   }
 
-  get turns(): number {
-    return this.urgent.turns + this.#ordinary.turns
+  get quanta(): number {
+    return this.urgent.quanta + this.#ordinary.quanta
   }
 
-  ahead(request: Request, turns: number): number {
+  ahead(request: Request, quanta: number): number {
     const lane = this.#laneOf(request)
-    const own = lane.ahead(request, turns)
+    const own = lane.ahead(request, quanta)
     const others = lane === this.urgent ? Math.ceil((own + 1) / OVERTAKES_MAX) : (own + 1) * OVERTAKES_MAX
-    return own + Math.min(this.turns - lane.turns, others)
+    return own + Math.min(this.quanta - lane.quanta, others)
   }
 
   push(item: T): void {
@@ -282,8 +286,8 @@ export class PriorityLane<T extends Item> implements Lane<T> {
     return this.#served.removeFirst()
   }
 
-  charge(turns: number): void {
-    this.#served?.charge?.(turns)
+  charge(quanta: number): void {
+    this.#served?.charge?.(quanta)
   }
 
   putBack(item: T): void {

@@ -12,6 +12,7 @@ const TOKENS_MAX = 1_000
  * Taking turns is not enough, because a program is never interrupted. A client's next requests arrive just after the next
  * costly program has started, so the client would get only one round trip per program. Costly requests therefore rest for
  * as long as they have run. The rest ends early once no cheap request has run for the duration of one costly request.
+ * A costly token's lane rests as a whole, including its cheap requests and renewals.
  */
 export class Rest {
   /** When each token stops counting as costly. */

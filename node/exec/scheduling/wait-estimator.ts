@@ -1,6 +1,6 @@
 /**
  * Estimates how long a request will wait for its response: the queue length times the average interval between
- * responses. A costly request counts as several requests, one for each of its turns.
+ * responses. A costly request counts as several requests, one for each of its quanta.
  *
  * A sudden burst of requests adds little waiting time, because the requests are batched. To avoid overestimating, we
  * cap the queue length at its peak in the measured period.
@@ -27,9 +27,9 @@ export class WaitEstimator {
     this.#sinceMs = nowMs
   }
 
-  /** Records the cost of an executed request. Its response counts as the first turn. */
-  executed(turns: number): void {
-    this.#responded += turns - 1
+  /** Records the cost of an executed request. Its response counts as the first quantum. */
+  executed(quanta: number): void {
+    this.#responded += quanta - 1
   }
 
   /** Records that `count` requests were answered at `nowMs`, and that `underWay` requests are still in progress. */

@@ -197,7 +197,7 @@ describe('costly requests', () => {
     for (const day of [1, 2]) waiting.executed(requestOf('j', day, report(day)), COST, 0, 0)
     push('j', 3, 1_000, report(3))
     push('a', 1)
-    expect(waiting.turns).toBe(101)
+    expect(waiting.quanta).toBe(101)
   })
 
   test('still rest if the other token has an occasional costly request', () => {
@@ -251,7 +251,7 @@ describe('costly requests', () => {
       }
     }
     waiting.takeAll().forEach(take)
-    expect([[...model.values()].flat(), waiting.length, waiting.turns]).toEqual([[], 0, 0])
+    expect([[...model.values()].flat(), waiting.length, waiting.quanta]).toEqual([[], 0, 0])
   })
 })
 

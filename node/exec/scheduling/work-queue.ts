@@ -3,7 +3,7 @@ import { requestBytes } from '../programs/run-program.ts'
 import { isRenewal, type Request, type Respond } from '../requests.ts'
 import { FifoLane, type Lane, PriorityLane, RoundRobin } from './fair-lanes.ts'
 import type { QueueCapacity } from './queue-capacity.ts'
-import { CHEAP_TURNS_MAX, isCostly, RequestCosts, tokenOf, turnsFor } from './request-costs.ts'
+import { CHEAP_QUANTA_MAX, isCostly, quantaFor, RequestCosts, tokenOf } from './request-costs.ts'
 import { Rest } from './rest.ts'
 
 /** A request that is ready to execute. Its program, if any, is compiled. */
@@ -35,7 +35,7 @@ export interface WaitingWork extends Work {
    */
   readonly parsed: Parsed | null
   /** The expected cost. The queue sets it. */
-  turns?: number | undefined
+  quanta?: number | undefined
 }
 
 /**
@@ -67,14 +67,14 @@ export class WorkQueue {
     return this.#tokens.length
   }
 
-  /** The expected cost of the queued requests, in turns. */
-  get turns(): number {
-    return this.#tokens.turns
+  /** The expected cost of the queued requests, in quanta. */
+  get quanta(): number {
+    return this.#tokens.quanta
   }
 
-  /** Estimates the cost of the queued requests that would run before `request`, in turns. */
+  /** Estimates the cost of the queued requests that would run before `request`, in quanta. */
   ahead(request: Request): number {
-    return this.#tokens.ahead(request, this.#costs.expectedTurns(request))
+    return this.#tokens.ahead(request, this.#costs.expectedQuanta(request))
   }
 
   /** Costly requests must not start before this time. See `Rest`. */
@@ -88,26 +88,26 @@ export class WorkQueue {
 
   /** Whether a request that has not been queued may start now. */
   mayStart(request: Request, nowMs: number): boolean {
-    return this.length === 0 && (nowMs >= this.#rest.untilMs || !isCostly(this.#costs.expectedTurns(request)))
+    return this.length === 0 && (nowMs >= this.#rest.untilMs || !isCostly(this.#costs.expectedQuanta(request)))
   }
 
   /** Whether `removeFirst` would return a request. */
   hasNext(nowMs: number): boolean {
-    return this.length > 0 && this.#tokens.hasNext(this.#turnsMax(nowMs))
+    return this.length > 0 && this.#tokens.hasNext(this.#quantaMax(nowMs))
   }
 
   /** Corrects the expected cost of the request that `removeFirst` has just returned. */
-  charge(turns: number): void {
-    this.#tokens.charge(turns)
+  charge(quanta: number): void {
+    this.#tokens.charge(quanta)
   }
 
-  /** Records the cost of an executed request, in the language's units, and returns it in turns. */
+  /** Records the cost of an executed request, in the language's units, and returns it in quanta. */
   executed(request: Request, cost: number, startMs: number, tookMs: number): number {
-    const turns = turnsFor(cost)
-    this.#costs.record(request, turns)
-    if (isCostly(turns)) this.#rest.ranCostly(tokenOf(request), startMs, tookMs)
+    const quanta = quantaFor(cost)
+    this.#costs.record(request, quanta)
+    if (isCostly(quanta)) this.#rest.ranCostly(tokenOf(request), startMs, tookMs)
     else this.#rest.ranCheap(tokenOf(request), startMs + tookMs)
-    return turns
+    return quanta
   }
 
   /**
@@ -129,14 +129,14 @@ export class WorkQueue {
    * request leaves the queue.
    */
   push(item: WaitingWork): void {
-    item.turns = this.#costs.expectedTurns(item.request)
+    item.quanta = this.#costs.expectedQuanta(item.request)
     this.#tokens.push(item)
     this.#nextDeadlineCheckMs = Math.min(this.#nextDeadlineCheckMs, item.request.deadlineMs)
   }
 
   /** Returns undefined if the queue is empty, or if its requests must rest. */
   removeFirst(nowMs: number): WaitingWork | undefined {
-    const item = this.#tokens.removeFirst(this.#turnsMax(nowMs))
+    const item = this.#tokens.removeFirst(this.#quantaMax(nowMs))
     if (item !== undefined) this.#capacity.release(item.request.session, item.bytes)
     if (this.length === 0) this.#nextDeadlineCheckMs = Number.POSITIVE_INFINITY
     return item
@@ -144,7 +144,7 @@ export class WorkQueue {
 
   /** Undoes `removeFirst` by putting the request back at the front of the queue. */
   putBack(item: WaitingWork): void {
-    item.turns = this.#costs.expectedTurns(item.request)
+    item.quanta = this.#costs.expectedQuanta(item.request)
     this.#tokens.putBack(item)
     this.#capacity.reserve(item.request.session, item.bytes)
     this.#nextDeadlineCheckMs = Math.min(this.#nextDeadlineCheckMs, item.request.deadlineMs)
@@ -172,8 +172,8 @@ export class WorkQueue {
     return this.#takeIf(() => true)
   }
 
-  #turnsMax(nowMs: number): number {
-    return nowMs < this.#rest.untilMs ? CHEAP_TURNS_MAX : Number.POSITIVE_INFINITY
+  #quantaMax(nowMs: number): number {
+    return nowMs < this.#rest.untilMs ? CHEAP_QUANTA_MAX : Number.POSITIVE_INFINITY
   }
 
   #takeIf(isTaken: (item: WaitingWork) => boolean): readonly WaitingWork[] {

@@ -22,7 +22,7 @@ export class LoneCluster {
   wallClockMs = 1_700_000_000_000
   knowsClocks = true
   servedMs = Number.POSITIVE_INFINITY
-  isStorageSlow = false
+  areSyncsCostly = false
   /** Set this to let the leader begin epochs. */
   newEpochId: () => string | undefined = () => undefined
   /** The slot of the latest batch. `inFlight` holds the batch's body until the slot is chosen. */
@@ -48,7 +48,7 @@ export class LoneCluster {
       clockMs: () => (this.knowsClocks ? this.wallClockMs : null),
       memberBelow: () => null,
       servedMs: () => this.servedMs,
-      isStorageSlow: () => this.isStorageSlow,
+      areSyncsCostly: () => this.areSyncsCostly,
       workClock: () => ++workMs,
       uuid: () => `uuid ${++uuids}`,
       newEpochId: () => this.newEpochId(),

@@ -68,10 +68,10 @@ it('returns to blocking syncs as soon as a background sync is fast', () => {
   try {
     system.wait.mockImplementation(() => void clock.mockReturnValue(performance.now() + 6))
     for (let n = 0; n < 8; n++) run(sync)
-    expect(sync.isSlow).toBe(true)
+    expect(sync.areSyncsCostly).toBe(true)
     run(sync)
     respond()
-    expect(sync.isSlow).toBe(false)
+    expect(sync.areSyncsCostly).toBe(false)
     run(sync)
     expect(counts()).toEqual([9, 1])
   } finally {

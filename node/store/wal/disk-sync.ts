@@ -77,7 +77,7 @@ export class DiskSync {
   }
 
   /** Whether the disk is slow, in which case syncs run in threads. */
-  get isSlow(): boolean {
+  get areSyncsCostly(): boolean {
     return this.#syncsUntilMeasurement > 0
   }
 

@@ -160,8 +160,8 @@ export class DirectorySegmentFiles implements SegmentFiles {
     return this.#recentSyncs.medianMs(performance.now())
   }
 
-  get isSlow(): boolean {
-    return this.#sync.isSlow
+  get areSyncsCostly(): boolean {
+    return this.#sync.areSyncsCostly
   }
 
   /** Whether another process has deleted a segment that is needed for crash recovery. */
