@@ -8,6 +8,7 @@ import { etcdVersion } from '../../test/harness/systems/etcd.ts'
 import { projectRoot } from '../../test/support/commands.ts'
 import { stopSignal, unlessStopped } from '../../test/support/stop-signal.ts'
 import { archiveCommand } from './archive.ts'
+import { bulkCommand } from './bulk.ts'
 import { DecreeStore } from './decree.ts'
 import { drillCommand } from './drill.ts'
 import { EtcdStore } from './etcd.ts'
@@ -44,6 +45,7 @@ const command = new Command('npm run bench -- large-store')
   .addCommand(mirrorCommand)
   .addCommand(reportsCommand)
   .addCommand(archiveCommand)
+  .addCommand(bulkCommand)
   .action(compare)
 
 const stores: Store[] = []
