@@ -184,7 +184,7 @@ describe('connectPostgres', () => {
     expect(await connectError(server.url('newer'))).toMatchObject({
       code: 'version_mismatch',
       message: expect.stringMatching(
-        /have the format 99, and this server supports formats up to 8\. Use a newer version\.$/,
+        /have the format 99, and this server supports formats up to 9\. Use a newer version\.$/,
       ),
     })
   })
