@@ -1,7 +1,7 @@
 // Compares stored keys and values with key declarations, for tools that see the data without running a program.
 import type { DeclaredKey, Type } from '../ast.ts'
 import { TokenError } from '../errors.ts'
-import { joinKey, type KeyPart, parseKey } from '../key-parts.ts'
+import { type KeyPart, parseExactKey, parseKey } from '../key-parts.ts'
 import type { Value } from '../value.ts'
 import { conform } from './conform.ts'
 import { formatKey, shortestPrefix } from './signature.ts'
@@ -21,14 +21,17 @@ export function matchRecord<K extends DeclaredKey>(
   key: string,
   readValue: () => Value,
 ): Match<K> | undefined {
-  const parts = parseKey(key)
+  const exact = parseExactKey(key)
+  const parts = exact ?? parseKey(key)
   const related = keys.filter((declared) => isRelated(declared, parts))
-  const matches = related.flatMap((declared) => {
-    if (keyProblem(declared, parts) !== undefined || joinKey(parts) !== key) return []
+  let fitting: K | undefined
+  for (const declared of related) {
+    if (exact === undefined || keyProblem(declared, parts) !== undefined) continue
     const problem = typeProblem(readValue(), declared.value, 'the value')
-    return { declared, ...(problem !== undefined && { problem }) }
-  })
-  if (matches.length > 0) return matches.find(({ problem }) => problem !== undefined) ?? matches[0]
+    if (problem !== undefined) return { declared, problem }
+    fitting ??= declared
+  }
+  if (fitting !== undefined) return { declared: fitting }
   const candidates = related.filter((declared) => declared.parts.some((part) => typeof part === 'string'))
   const declared = candidates.find((each) => each.parts.length === parts.length) ?? candidates[0]
   if (declared === undefined) return undefined
