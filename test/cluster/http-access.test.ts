@@ -112,7 +112,7 @@ describe('access control over HTTP', () => {
     const former = caller(address, await addToken('former', { read: [''] }))
     expect(await former.ask('GET', '/v1/kv/shop%2Fa')).toMatchObject({ status: 200 })
     const events = eventsOf(await former.open('GET', '/v1/top'))
-    expect((await events.next()).value).toMatch(/^data: \{"healthy":/m)
+    expect((await events.next()).value).toMatch(/^data: \{.*"healthy":true/m)
     expect(await caller(address, admin).ask('DELETE', '/v1/tokens/former')).toMatchObject({ status: 200 })
     let last = ''
     for await (const event of events) last = event
