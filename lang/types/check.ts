@@ -302,6 +302,7 @@ class ProgramCheck {
     let place = expressions.facts.placeOf({ type: 'variable', name, at })
     for (const [index, step] of steps.entries()) {
       // An assignment creates a missing map.
+      operations.checkDefault(old, step.at, ['{}'])
       const holder = caseOf(old, 'null') && !caseOf(old, 'list') ? relations.join(without(old, 'null'), EMPTY_MAP) : old
       holders.push(holder)
       operations.observe?.(step.at - 1, holder)

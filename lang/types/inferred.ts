@@ -34,6 +34,8 @@ export interface Case {
    * an assignment whose index can be any string.
    */
   readonly hazard?: number | undefined
+  /** For `absent` and null: the default that the field would have if its map had been checked against its type. */
+  readonly missedDefault?: string | undefined
   /** Set if a string is certainly a key of one of these declarations. */
   readonly keys?: readonly DeclaredKey[] | undefined
   /** Set if an int is certainly 0, so that dividing it drops no fraction. */

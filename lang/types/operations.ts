@@ -75,7 +75,16 @@ export class Operations {
     return type.filter(({ kind }) => kinds.includes(kind))
   }
 
+  /** Reports a null in place of a field's default, as after `w = get k ?? {}`, unless both would have the same effect. */
+  checkDefault(type: Inferred, at: number, likeNull: readonly string[] = []): void {
+    const text = caseOf(type, 'null')?.missedDefault
+    if (text === undefined || likeNull.includes(text)) return
+    const advice = 'set the field in the new map, or assign that map to a variable with a type'
+    this.report(at, `a field here may be null instead of its default ${abbreviate(text)}; ${advice}`)
+  }
+
   arithmetic(operator: string, left: Inferred, right: Inferred, at: number): Inferred {
+    for (const type of [left, right]) this.checkDefault(type, at, ['0', '0.0', '[]'])
     const kinds: readonly Kind[] = operator === '+' ? [...ORDERED, 'list', 'null'] : NUMBERS
     const [a, b] = [left, right].map((type) => this.expect(type, kinds, `an operand of ${operator}`, at)) as [
       Inferred,
@@ -132,6 +141,7 @@ export class Operations {
   comparable(left: Inferred, right: Inferred, at: number): void {
     const a = without(left, 'null')
     const b = without(right, 'null')
+    if (a.length > 0 && b.length > 0) for (const type of [left, right]) this.checkDefault(type, at)
     if (a === ANY || b === ANY || a.length === 0 || b.length === 0) return
     const isRelated = ({ kind }: Case) =>
       b.some((other) => other.kind === kind || (NUMBERS.includes(kind) && NUMBERS.includes(other.kind)))

@@ -5,7 +5,7 @@ import { limits } from '../limits.ts'
 import { memoize } from '../lru.ts'
 import { formatStep, partType, required } from '../module/conform.ts'
 import { acceptedBy } from '../module/defaults.ts'
-import { fieldNamed, variantFor } from '../module/variants.ts'
+import { fieldNamed, membersOf, variantFor } from '../module/variants.ts'
 import {
   ABSENT,
   ANY,
@@ -93,6 +93,7 @@ export class Relations {
       fields: a.kind === 'map' ? this.#joinFields(a, b) : undefined,
       variants,
       hazard: a.hazard ?? b.hazard,
+      missedDefault: a.missedDefault ?? b.missedDefault,
       origin: a.origin ?? b.origin,
       isPartial: (a.isPartial ?? a.declared) && (b.isPartial ?? b.declared) && (a.isPartial ?? b.isPartial),
       keys: b.keys?.every((key) => a.keys?.includes(key))
@@ -188,7 +189,9 @@ export class Relations {
   #joinFields(a: Case, b: Case): Case['fields'] {
     let joined: Map<string, Inferred> | undefined
     for (const name of new Set([...(a.fields?.keys() ?? []), ...(b.fields?.keys() ?? [])])) {
-      const both = this.join(this.field(a, name), this.field(b, name))
+      let both = this.join(this.field(a, name), this.field(b, name))
+      const missedDefault = caseOf(both, 'absent') && (defaultIn(a, name) ?? defaultIn(b, name))
+      if (missedDefault) both = this.join(both, [{ kind: 'absent', missedDefault }])
       if (both === a.fields?.get(name)) continue
       joined ??= new Map(a.fields)
       joined.set(name, both)
@@ -203,7 +206,9 @@ export class Relations {
 
   /** The type that reading a field gives. */
   read(field: Inferred): Inferred {
-    return caseOf(field, 'absent') === undefined ? field : this.join(without(field, 'absent'), NULL)
+    const absent = caseOf(field, 'absent')
+    if (absent === undefined) return field
+    return this.join(without(field, 'absent'), absent.missedDefault ? [{ ...absent, kind: 'null' }] : NULL)
   }
 
   /** The type of a list's elements or a map's values. A record's undeclared fields are assumed to be absent. */
@@ -371,7 +376,7 @@ export class Relations {
         if (type.kind !== 'record' || type.fields.length === 0) return undefined
         if (type.variants)
           return this.#byVariant(one, type)
-            .map(([map, member]) => find([map], member))
+            .map(([map, member]) => find([isBuiltFor(one, type) ? { ...map, origin: member } : map], member))
             .find(Boolean)
         for (const [name, field] of one.fields ?? []) {
           const isDeclared = fromDeclared(type)[0]?.fields?.has(name)
@@ -391,6 +396,17 @@ export class Relations {
     const nearest = nearestName(text, candidates, editsMax)
     return nearest === undefined ? '' : `; did you mean ${quote(nearest)}?`
   }
+}
+
+function defaultIn({ declared, origin }: Case, name: string): string | undefined {
+  const record = declared ?? origin
+  return record?.kind === 'record' ? fieldNamed(record, name)?.defaultText : undefined
+}
+
+/** Whether a map is a literal, or was built from a record of the union, whose fields it would carry into another one. */
+function isBuiltFor({ declared, origin }: Case, union: RecordType): boolean {
+  if (origin?.kind !== 'record') return declared === undefined
+  return [union, ...membersOf(union)].some(({ fields }) => fields === origin.fields)
 }
 
 function variantsOf(one: Case): readonly Case[] {

@@ -5,7 +5,7 @@ const PRELUDE = `module m;
 type Ok = {status: "ok", hold: string, note: string?};
 type Result = Ok | {status: "poor" | "broke", missing: int, note: string?} | {status: "closed", note: string?};
 type Limits = {calls: int = 10};
-type Grant = {cents: int, scope: string = "*", limits: Limits = {}};
+type Grant = {cents: int, scope: string = "*", limits: Limits = {}, quota: Limits = {calls: 5}, used: int = 0, tags: [string] = []};
 key result("result", id: string): Result;
 key grant("grant", id: string): Grant;
 program page(from: int = 0, size: int = 20): int { return from + size; }
@@ -38,6 +38,10 @@ it.each([
   'if r.status == "ok" { put result(s) merge(unset(r, "hold"), {status: "closed"}); }',
   'put grant(s) {cents: n}; put grant(s) {cents: n, limits: {calls: o}};',
   ': int { x: Grant = {cents: n}; return len(x.scope) + x.limits.calls + page() + page(o) + page(null, 5); }',
+  'x: Grant = get grant(s) ?? {cents: 0}; x.limits.calls += 1; put grant(s) x;',
+  'x = get grant(s) ?? {cents: 0}; x.used += 1; x.tags += [s]; x.limits.calls = n; put grant(s) x;',
+  'x = get grant(s) ?? {cents: 0}; put grant(s) {cents: n, scope: x.scope == null ? s : x.scope};',
+  ': Result { if r.status != "ok" { return r; } return merge(unset(r, "hold"), {status: "closed"}); }',
 ])('accepts %s', (text) => {
   expect(findingsOf(text)).toEqual([])
 })
@@ -64,6 +68,14 @@ it.each([
   ['g.limits = {}; return g.limits.calls;', 'the field limits.calls is missing'],
   ['put grant(s) {cents: n, scope: n};', 'the value.scope must be string, not int'],
   ['return g.scope == null;', 'string never equals null'],
+  ['x = get grant(s) ?? {cents: 0}; x.limits.calls += 1; put grant(s) x;', 'null instead of its default 10'],
+  ['x = get grant(s) ?? {cents: 0}; x.quota.calls = n; put grant(s) x;', 'null instead of its default {"calls":5}'],
+  ['x = get grant(s) ?? {cents: 0}; return x.scope == "*";', 'null instead of its default "*"'],
+  ['x: {[string]: Limits} = {}; x[s].calls += 1; return x;', 'null instead of its default 10'],
+  [': Result { return merge(r, {status: "closed"}); }', 'has no field .hold'],
+  ['x: Result = merge(r, {status: "closed"}); put result(s) x;', 'has no field .hold'],
+  [': Result { return {status: "closed", nose: s}; }', 'nose'],
+  [': Result { return {status: "closed", missing: n}; }', 'has no field .missing'],
 ])('reports %s', (text, message) => {
   expect(findingsOf(text)).toEqual([expect.stringContaining(message)])
 })
