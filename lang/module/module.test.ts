@@ -191,3 +191,14 @@ test('the name of a program is found without parsing', () => {
     expect(programName(text)).toBeUndefined()
   expect(calledName(transfer)).toBeUndefined()
 })
+
+test('a doc comment after a field does not document the next field', () => {
+  const [declared] = compileModule(
+    'module m; type T = {\n  a: int, /// Of a.\n  b: int,\n  /// Of c.\n  c: int,\n};',
+  ).types
+  expect(declared?.type.kind === 'record' && declared.type.fields.map(({ doc }) => doc)).toEqual([
+    undefined,
+    undefined,
+    'Of c.',
+  ])
+})

@@ -41,7 +41,9 @@ export class ModuleSource implements ScanListener {
       if (comment === REPEATED_HEADER || comment.startsWith(FILE_MARKER)) this.#docs[token] = []
     }
     const line = /^\/\/\/(?!\/) ?(.*)/s.exec(comment)?.[1]
-    if (line === undefined) return
+    // A comment after a field, on the same line, is not about the next field.
+    const before = this.#tokens.at(-1)
+    if (line === undefined || (before && /^,[ \t]*$/.test(this.#text.slice(before.start, start)))) return
     this.#docs[token] ??= []
     this.#docs[token].push(line.trimEnd())
   }

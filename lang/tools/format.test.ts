@@ -144,7 +144,7 @@ k = "k";
       '// first',
       'module  m ;',
       '/// Documentation.',
-      'export program a(x:[int?], /// of x',
+      'export program a(x:[int?], // of x',
       'y:{[string]:any},):{n:int}?{b();return}export program b(){for x in[]{continue}}program c(){} // last',
     ]
     expect(formatted(...lines)).toBe(`// first
@@ -152,7 +152,7 @@ module m;
 
 /// Documentation.
 export program a(x: [int?], y: {[string]: any}): {n: int}? {
-  /// of x
+  // of x
   b();
   return;
 }
@@ -213,6 +213,16 @@ if a { // opens
     expect(formatted('if /* c */ a {} // d', 'else /* e */ if b /* f */ {}', 'else { /* g */ }')).toBe(
       '/* c */\nif a {} else if b {\n  // d\n  /* e */\n  /* f */\n} else {\n  /* g */\n}\n',
     )
+  })
+
+  test('keeps doc comments before their parameters and result fields', () => {
+    for (const signature of [
+      'f(\n  /// The id.\n  id: string,\n)',
+      'f(id: string): {\n  /// The id.\n  id: string,\n}',
+    ]) {
+      const start = `module m;\n\nexport program ${signature} {`
+      expect(format(`${start} return {id}; }`)).toBe(`${start}\n  return {id};\n}\n`)
+    }
   })
 
   test('attaches a comment to the statement that follows it on the same line', () => {

@@ -31,6 +31,7 @@ import { type Lexeme, Lexemes, type WrittenLiteral } from './lexemes.ts'
  * The output has one statement per line, two-space indentation and no redundant parentheses. Lines are wrapped at 100
  * code points where possible. The syntax tree, the spelling of literals and the comments are preserved. Comments inside
  * a statement move above it, and comments inside an `else if` or a signature move to the start of the following block.
+ * A type with comments, and a signature with `///` comments, keep their layout.
  * Each statement keeps its suppressions. At most one blank line is kept between statements. Formatting is idempotent.
  *
  * Throws a LanguageError if the text is not a valid program, or if the output would exceed the size limit.
@@ -189,8 +190,7 @@ class Formatter {
     const end = this.#lastTokenOf(part.at)
     if (isTypePart(part) && this.#commentsBetween(part.at, end).length > 0) {
       // Comments in a type describe its fields and must stay beside them, so keep the author's layout.
-      const { text, tokens } = this.#lexemes
-      return { end, text: text.slice(tokens[part.at]?.start, tokens[end]?.end), inner: [] }
+      return { end, text: this.#asWritten(part.at, end), inner: [] }
     }
     const layout =
       part.type === 'header'
@@ -199,13 +199,22 @@ class Formatter {
     return { end, text: renderLine([layout, ';'], level), inner: this.#commentsBetween(part.at, end) }
   }
 
+  #asWritten(first: number, last: number): string {
+    const { text, tokens } = this.#lexemes
+    return text.slice(tokens[first]?.start, tokens[last]?.end)
+  }
+
   #declaration(declaration: DeclarationNode): FormattedStatement {
     const { at, body, end } = declaration
     let open = at
     while (this.#brackets.get(open) !== end) open += 1
-    // Move any comments in the signature into the body. If we moved them above the declaration instead, they could
+    const comments = this.#commentsBetween(at, open)
+    // A doc comment must stay before its parameter or field, so keep the author's layout.
+    if (comments.some(({ start }) => this.#lexemes.text.startsWith('///', start)))
+      return { end, text: this.#asWritten(at, open) + this.#block(body, open, 0, []).text, inner: [] }
+    // Move other comments in the signature into the body. If we moved them above the declaration instead, they could
     // become part of its doc comment.
-    const { text } = this.#block(body, open, 0, this.#commentsBetween(at, open))
+    const { text } = this.#block(body, open, 0, comments)
     return {
       end,
       text:
