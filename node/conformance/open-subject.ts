@@ -18,7 +18,9 @@ export class OpenSubject {
     })
     // Avoid an unhandled rejection if the storage fails while no operation is in progress.
     failed.catch(() => undefined)
-    return new OpenSubject(await withTimeout(storage.open(fail), 'the storage is not open'), failed)
+    const opened = await withTimeout(storage.open(fail), 'the storage is not open')
+    await withTimeout(Promise.resolve(opened.begin?.()), 'the storage does not begin')
+    return new OpenSubject(opened, failed)
   }
 
   private constructor(opened: OpenStorage, failed: Promise<never>) {

@@ -10,7 +10,7 @@ const MODULE = 'module shop; export program find(): int { return 1; }'
 
 it('an operator finds a caller that leaks connections, suspends its token, and resumes it', async () => {
   const [address = '', metrics = '', http = ''] = await freeAddresses(3)
-  const prefix = ['sh', '-c', 'ulimit -n 96; exec "$0" "$@"']
+  const prefix = ['sh', '-c', 'ulimit -n 128; exec "$0" "$@"']
   const cluster = new ProcessCluster([address], () => ({ prefix, options: ['--metrics', metrics, '--http', http] }))
   try {
     cluster.start(address)
