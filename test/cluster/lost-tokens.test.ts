@@ -26,6 +26,7 @@ it('an operator can replace access tokens and modules that a single node has los
       for (const key of [ACCESS_KEY, ...keysOfModule(module.name)]) await damageEntry(data, key, 'lose')
       cluster.start(address)
       await logged('no other node could supply a copy')
+      await logged('leading')
       await expect(statusOf(address)).rejects.toThrow('access token')
       await local().tokens.add({ name: 'new', admin: true })
       await local().modules.remove(module.name)

@@ -35,13 +35,16 @@ it('scheduled backups replace older ones and resume after a failure, and doctor 
     await db.put('k', 1)
     await db.close()
     expect(await codes()).toContain('backup-old')
-    writeFileSync(join(backups, 'decree-20261221T030000Z.gz.partial-0123abcd'), '')
+    const abandoned = 'decree-20261221T030000Z.gz.partial-0123abcd'
+    writeFileSync(join(backups, abandoned), '')
     await using writer = startWriter(address, backups, { everyMs: BACKUP_INTERVAL_MS, keep: 1 })
     const { next } = writer
     const first = await next()
     expect(first).toMatchObject({ entries: 1, deleted: 0 })
     // The partial file above simulates a backup process that was killed. The new backup must have deleted that file.
-    expect(readdirSync(backups).sort()).toEqual([
+    // The next backup may already have begun.
+    const names = readdirSync(backups).filter((name) => name === abandoned || !name.includes('.partial-'))
+    expect(names.sort()).toEqual([
       expect.stringMatching(/^decree-\d{8}T\d{6}Z\.gz$/),
       expect.stringMatching(/^decree-backup\.lock-/),
       'decree-backup.prom',
