@@ -26,8 +26,9 @@ it('an operator can replace access tokens and modules that a single node has los
       for (const key of [ACCESS_KEY, ...keysOfModule(module.name)]) await damageEntry(data, key, 'lose')
       cluster.start(address)
       await logged('no other node could supply a copy')
-      await logged('leading')
-      await expect(statusOf(address)).rejects.toThrow('access token')
+      // The node logs the damage before it opens its port.
+      const isRejected = (error: Error) => error.message.includes('access token')
+      await waitFor('a rejection', () => statusOf(address).then(() => false, isRejected))
       await local().tokens.add({ name: 'new', admin: true })
       await local().modules.remove(module.name)
       await waitFor('the faults to clear', async () => (await local().status()).healthy)
