@@ -27,8 +27,9 @@ it('an operator can replace access tokens and modules that a single node has los
       cluster.start(address)
       await logged('no other node could supply a copy')
       // The node logs the damage before it opens its port.
-      const isRejected = (error: Error) => error.message.includes('access token')
-      await waitFor('a rejection', () => statusOf(address).then(() => false, isRejected))
+      const unlessRefused = ({ message }: Error) => !message.includes('ECONNREFUSED') && message
+      const outcome = await waitFor('the port', () => statusOf(address).then(() => 'served', unlessRefused))
+      expect(outcome).toContain('access token')
       await local().tokens.add({ name: 'new', admin: true })
       await local().modules.remove(module.name)
       await waitFor('the faults to clear', async () => (await local().status()).healthy)
