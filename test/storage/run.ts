@@ -156,6 +156,7 @@ class Simulation {
     this.#trace(`error: ${thrown}`)
     // Detached tables reject a compaction as if they were closed.
     if (process.hasLostFiles && /is missing|is closed|ENOENT/.test(String(thrown))) return
+    if (this.#damage.mayLose && String(thrown).endsWith('were deleted again')) return
     if (String(thrown).endsWith('the disk is full') && this.#uses.fullDisk) return
     if (thrown instanceof StoreError && thrown.code === 'corrupt') {
       if (!this.#damage.mayLose && !process.errors.has('read EIO')) throw thrown

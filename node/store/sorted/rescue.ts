@@ -42,6 +42,8 @@ export class Rescue {
       for (const file of this.#list.runs.flat()) reader.open(file)
     } catch (thrown) {
       reader.close()
+      // The code `corrupt` would stop the process, which still has the only copy.
+      if (!(thrown instanceof StoreError && thrown.code === 'corrupt')) throw thrown
       throw new Error(`the files in ${files.place} were deleted again`, { cause: thrown })
     }
     return new Rescue(this.#list, reader, this.#settings)
