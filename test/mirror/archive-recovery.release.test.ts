@@ -60,6 +60,24 @@ test("a restore that has duplicated rows, because a user's view kept their table
   expect(await mirrors.once('twice', '--verify')).toMatchObject({ status: 0 })
 })
 
+test.each(['raw', 'typed'])(
+  'the views are filled again after a dump without the data of the %s tables',
+  async (kind) => {
+    const { postgres, mirrors, deploy } = site
+    await deploy(kind, `${entryOf(kind)} key total("${kind}-total"): int;`)
+    await book(kind, 0, 3)
+    await mirrors.once(kind, ...RULE)
+    await Promise.all([book(kind, 3, 5), site.db.put(`${kind}-total`, 5)])
+    await mirrors.once(kind)
+    const dump = postgres.dump('--schema', kind, '--exclude-table-data', `${kind}._${kind}_*`)
+    postgres.query(`DROP SCHEMA ${kind} CASCADE; ${dump}`)
+    expect(await mirrors.once(kind)).toMatchObject({ status: 0 })
+    expect(postgres.query(`SELECT count(*), (TABLE ${kind}.total) FROM ${kind}.entry`)).toBe('5|5')
+    expect(await mirrors.once(kind, '--verify')).toMatchObject({ status: 0 })
+    expect((await mirrors.once(kind)).stderr).not.toContain('copying')
+  },
+)
+
 test('a new column does not take values from rows that were changed behind the triggers', async () => {
   const { postgres, mirrors, deploy } = site
   await deploy('quiet', entryOf('quiet'))
@@ -220,6 +238,18 @@ test("an archive can begin again after it was emptied and Decree's key was delet
   expect(postgres.query('SELECT count(*) FROM anew._archive_entry')).toBe('2')
 })
 
+test('archived floats stay floats, and a map that looks like bytes stays in Decree', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('exact', 'key entry("exact", id: int): {at: int, extra: any};')
+  await db.run(`put key("exact", 1) {at: 1700000000000, extra: [4, 4.0, -1.25e21, "1e+30"]};
+    put key("exact", 2) {at: 1700000000000, extra: {"$bytes": "AAEC"}};`)
+  expect((await mirrors.once('exact', ...RULE)).stdout).toMatch(/^1 record archived.*a map that looks like bytes/s)
+  expect(postgres.query(`SELECT value -> 'extra' FROM exact._archive_entry`)).toBe(
+    '[4, 4.0, -1250000000000000000000.0, "1e+30"]',
+  )
+  expect((await mirrors.once('exact', '--verify')).stdout).toContain('matches the store')
+})
+
 test("the manual's query for moving records back omits a row whose key has a newer record", async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('newer', entryOf('newer'))
@@ -357,6 +387,7 @@ test('a reload shows the records of each restored backup, and keeps those of a s
     /would remove 3 rows.*add --accept-loss to this reload.*_set_aside.*5 records archived/s,
   )
   expect(site.postgres.query('SELECT count(*), (SELECT count(*) FROM back._set_aside) FROM back.entry')).toBe('5|8')
+  expect(await mirrors.once('back', '--accept-loss')).toMatchObject(failure('no archive has a loss to accept'))
 
   await restore(`${backup} later`)
   expect(await mirrors.once('back', '--reload', '--yes')).toMatchObject({ status: 0 })
@@ -393,6 +424,17 @@ test('a running archive stops at reordered parts, even if its file of the module
   expect(await mirrors.once(path, '--accept-layout')).toMatchObject(failure("update the module's file"))
 })
 
+test('an archive continues if another module takes back its order of the parts', async () => {
+  const { mirrors, deploy } = site
+  const declaration = 'key entry("undone", payer: string, payee: string): {at: int};'
+  await deploy('undone', declaration)
+  await mirrors.once('undone', ...RULE)
+  await deploy('undoer', 'key entry("undone", payee: string, payer: string): {at: int};')
+  await deploy('undoer', declaration)
+  expect(await mirrors.once('undone', ...RULE, '--accept-layout')).toMatchObject({ status: 0 })
+  expect(await mirrors.once('undone', ...RULE)).toMatchObject({ status: 0 })
+})
+
 test("the advice after another module has reordered an archived key's parts keeps them apart", async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('shared', 'key entry("shared", payer: string, payee: string): {at: int};')
@@ -400,7 +442,10 @@ test("the advice after another module has reordered an archived key's parts keep
   const reordered = 'key entry("shared", payee: string, payer: string): {at: int};'
   await deploy('writer', reordered)
   await db.put('shared/shop/ann', { at: 1_700_000_000_000 })
-  expect(await mirrors.once('shared', ...RULE)).toMatchObject(failure('deploy it in this one first'))
+  for (const options of [[], ['--accept-layout']])
+    expect(await mirrors.once('shared', ...RULE, ...options)).toMatchObject(
+      failure('deploy both modules with one order'),
+    )
   await deploy('shared', reordered)
   expect(await mirrors.once('shared', ...RULE, '--accept-layout')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT payer FROM shared.entry')).toBe('ann')

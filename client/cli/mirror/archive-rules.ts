@@ -4,6 +4,7 @@ import { required } from '../../../lang/module/conform.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
 import { fieldNamed, membersOf } from '../../../lang/module/variants.ts'
 import { covers, describePartialIndexes, hasSameLayout, namedDefinition } from '../../admin/modules/archives.ts'
+import { toLanguageValue } from '../../admin/modules/verify.ts'
 import { invalid } from '../../arguments.ts'
 import type { Value } from '../../value.ts'
 import type { StoredRecord } from './records.ts'
@@ -19,6 +20,9 @@ export interface ArchiveOptions {
 
 /** An earlier time is probably in seconds, or stands for an unknown one, so it does not show that a record is old. */
 export const TIME_MIN_MS = Date.UTC(1980, 0)
+
+/** jsonb drops the escape with which `writeJson` distinguishes such a map from bytes. */
+const MAP_LIKE_BYTES = '{"\\u0024bytes":'
 
 /** A rule that one version of the module supports. */
 export interface Rule {
@@ -80,12 +84,16 @@ export function timeOf({ declared, kind, by }: Rule): string {
  */
 export function dueRow(rule: Rule, record: StoredRecord, before: number): string | null | undefined {
   const rows = new PendingRows([rule.declared], () => undefined)
-  rows.add(record)
+  rows.add(record, record.wire && toLanguageValue(record.wire))
   const row = rows.byRelation.get(rule.key)?.get(record.key)
   if (typeof row !== 'string') return undefined
   const { kind, by } = rule
   const at = rule.declared.parts.findIndex((part) => typeof part !== 'string' && part.name === by)
   const time = kind === 'part' ? parseKey(record.key)[at] : (record.value as Record<string, Value> | null)?.[by]
   if (!(typeof time === 'number' || typeof time === 'bigint') || time >= before) return undefined
-  return record.isTied || rows.hasProblems || time < TIME_MIN_MS ? null : row
+  if (record.isTied || rows.hasProblems || time < TIME_MIN_MS || row.includes(MAP_LIKE_BYTES)) return null
+  // jsonb would turn 1e+300 into an int, unless it has more decimals than the exponent removes.
+  return row.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|(\d)(?:\.(\d+))?e\+(\d+)/g, (text, first, decimals = '', exponent) =>
+    first ? `${first}${decimals.padEnd(Number(exponent), '0')}.0` : text,
+  )
 }

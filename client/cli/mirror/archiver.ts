@@ -14,7 +14,8 @@ import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 const PASS_INTERVAL_MS = 1_000
 /** Each pass reads the records that must stay again, so it rests this long for each of them. */
 const KEPT_RECORD_MS = 10
-const KEPT = 'they expire, have an owner, own other keys, or do not fit their declaration'
+const KEPT =
+  'they expire, have an owner, own other keys, contain a map that looks like bytes, or do not fit their declaration'
 
 /** One walk through the records of a key that are older than `before`, from the oldest. */
 interface Pass {

@@ -15,7 +15,7 @@ import type { History } from './history.ts'
 import { LastCopies } from './last-copies.ts'
 import type { Layout } from './layout.ts'
 import { type Acceptance, adviseOptions, type Fault, Refusal } from './refusal.ts'
-import { declarationOf, describeLayoutChange, type Relation } from './relations.ts'
+import { declarationOf, describeLayoutChange, exchangesParts, type Relation } from './relations.ts'
 import type { Source } from './source.ts'
 import { GIVEN_KEYS, tableName, tablesOf } from './statements.ts'
 import type { Target } from './target.ts'
@@ -180,7 +180,8 @@ export class Archives {
         inspections.push({ sides, count, faults: findFaults(sides.relation.name, sides, count) })
       }
     }
-    const layouts = [...this.#layout.changes.splice(0), ...all.flatMap((sides) => this.#check(sides))]
+    const layouts = this.#layout.changes.splice(0)
+    for (const sides of all) layouts.push(...(await this.#check(sides)))
     const suspects = all.filter((sides) => this.#mustCount(sides) || sides.relation.name === needed?.name)
     await count(suspects)
     // An option applies to all archives, so a message must name all their faults.
@@ -192,6 +193,10 @@ export class Archives {
     const advice = adviseOptions(isReplaced ? '--reload' : '--once', acceptances)
     if (acceptances.some((each) => !accepted.includes(each)))
       throw new Refusal(`${texts}; the copy is unchanged. ${advice}`)
+    if (!isReplaced && accepted.includes('loss') && !faults.some(({ acceptance }) => acceptance === 'loss'))
+      throw new Refusal(
+        'no archive has a loss to accept, so omit --accept-loss; if a reload has moved rows to _set_aside, import them as in "Move records back" in docs/archive.md',
+      )
     if (faults.length > 0) this.#options.log(`accepting that ${texts}`)
     return inspections
   }
@@ -205,7 +210,7 @@ export class Archives {
   }
 
   /** The schema alone does not notice a new layout if it was restored, or if the module's file is outdated. */
-  #check(sides: RelationSides): readonly Fault[] {
+  async #check(sides: RelationSides): Promise<readonly Fault[]> {
     const { relation, progress, foreign } = sides
     if (foreign !== undefined && (this.#ruleOf(relation) || judge(sides).isAhead))
       throw new Refusal(
@@ -216,10 +221,13 @@ export class Archives {
     const isOutdated = lacksLayout(progress, relation.key)
     if (isOutdated && this.#source.readsFile)
       throw new Refusal(`${text}; update the module's file, or pass the module's name instead`)
+    for (const module of isOutdated ? await this.#source.listModules() : [])
+      if ((await this.#source.readDeployedKeys(module)).some((key) => exchangesParts(key, relation.key)))
+        throw new Refusal(`${text}, and ${module} has its parts in another order; deploy both modules with one order`)
     if (this.#acceptsLayout) return []
     const key = { ...relation.key, parts: progress.parts ?? relation.key.parts }
     if (!hasSameLayout(key, relation.key)) return [describeLayoutChange({ ...relation, key }, declarationOf(relation))]
-    const advice = 'if another module has the new layout, deploy it in this one first, or parts may be exchanged'
+    const advice = 'if another module has the new layout, deploy it in this one first'
     return isOutdated ? [{ acceptance: 'layout', text: `${text} (${advice})` }] : []
   }
 

@@ -16,7 +16,7 @@ import {
   storedKeyOf,
   undeclared,
 } from './relations.ts'
-import { type Identity, PRIVATE_TABLES, readSchema, restrict } from './schema.ts'
+import { type Identity, PRIVATE_TABLES, readSchema, requestReload, restrict } from './schema.ts'
 import {
   ALL_KEYS,
   alterColumns,
@@ -130,6 +130,9 @@ export class Layout {
         UNION ALL SELECT typname, NULL FROM pg_type WHERE typtype IN ('d', 'e') AND pg_type_is_visible(oid)`,
     )
     this.#existing = new Map(names.map(({ name, options }) => [name, options]))
+    // A dump may have omitted the data of some tables.
+    if (stored.some(({ storedIn = this.identity.oid }) => storedIn !== this.identity.oid))
+      await requestReload(this.#target, true)
     const [state] = await this.#target.query<{ problems: string | null; rebuild: boolean }>(
       'SELECT problems, rebuild FROM _decree_mirror FOR UPDATE',
     )
@@ -366,7 +369,9 @@ export class Layout {
   }
 
   async #save(): Promise<void> {
-    const relations = JSON.stringify([...this.relations.values()])
+    const relations = JSON.stringify(
+      Array.from(this.relations.values(), (each) => ({ ...each, storedIn: this.identity.oid })),
+    )
     await this.#target.query('UPDATE _decree_mirror SET relations = $1, problems = $2', [relations, this.#problems])
   }
 }

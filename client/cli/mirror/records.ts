@@ -1,6 +1,7 @@
 // Reads records with programs, which a comparison and the archive use in place of the watch.
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import { declaredPrefix } from '../../../lang/key-parts.ts'
+import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { withinLimits } from '../../program/batches.ts'
 import { programPages } from '../../program/pages.ts'
 import { listOf, programOf, type Request, readsOf } from '../../program/requests.ts'
@@ -11,6 +12,8 @@ import { asBool, asInt, asString } from '../../wire/parts.ts'
 export interface StoredRecord {
   readonly key: string
   readonly value: Value
+  /** Unlike `value`, this distinguishes 4.0 from 4. */
+  readonly wire: WireValue | undefined
   readonly revision: bigint
   /** Whether the record expires, has an owner, or owns other keys. */
   readonly isTied: boolean
@@ -37,6 +40,7 @@ function recordsOf(response: ProgramResult): readonly StoredRecord[] {
     return {
       key,
       value: decodeValue(values.get(key)),
+      wire: values.get(key),
       revision: asInt(revision) ?? 0n,
       isTied: asBool(isTied) === true,
     }

@@ -35,6 +35,8 @@ export interface Relation {
   /** Hashes of the SQL with which the typed table was last filled, and the view was last defined. */
   readonly filled?: string
   readonly shown?: string
+  /** The oid of `_decree_mirror` when this was stored. A restore from a dump changes it. */
+  readonly storedIn?: number
 }
 
 /** A declaration without its value, and without the compiler's details. */
@@ -133,6 +135,13 @@ export function hasSameKeys(a: StoredKey, b: StoredKey): boolean {
   const partsOf = ({ parts }: StoredKey) =>
     parts.map((part) => (typeof part === 'string' ? part : [part.name, valuesOf(part.type)]))
   return JSON.stringify(partsOf(a)) === JSON.stringify(partsOf(b))
+}
+
+/** Whether two declarations can produce the same key, but have a part's name in different places. */
+export function exchangesParts(a: KeyLayout, b: KeyLayout): boolean {
+  const isMoved = (name: string, at: number) =>
+    b.parts.some((part, place) => typeof part !== 'string' && part.name === name && place !== at)
+  return canBeSameKey(a, b) && a.parts.some((part, at) => typeof part !== 'string' && isMoved(part.name, at))
 }
 
 /** PostgreSQL's text cannot contain U+0000. */

@@ -52,8 +52,8 @@ export class PendingRows {
     return this.unstorable.has(key)
   }
 
-  /** Returns false if no declaration has the key. */
-  add({ key, value }: Pick<WatchChange, 'key' | 'value'>): boolean {
+  /** Returns false if no declaration has the key. `exact` is the value with its whole floats. */
+  add({ key, value }: Pick<WatchChange, 'key' | 'value'>, exact?: LanguageValue): boolean {
     const parts = parseExactKey(key) ?? []
     const matching = this.#keys.filter((declared) => canBuild(declared, parts))
     for (const declared of matching) {
@@ -61,7 +61,7 @@ export class PendingRows {
       this.byRelation.set(declared.name, rows)
       this.#note(key, declared, undefined)
       this.#length -= rows.get(key)?.length ?? 0
-      rows.set(key, value === null ? null : this.#rowOf(declared, key, parts, value))
+      rows.set(key, value === null ? null : this.#rowOf(declared, key, parts, value, exact))
     }
     const isUnknown = matching.length === 0 && !this.#ignored.some((declared) => canBuild(declared, parts))
     const stray = isUnknown ? matchRecord(this.#keys, key, () => null) : undefined
@@ -69,7 +69,7 @@ export class PendingRows {
     return matching.length > 0
   }
 
-  #rowOf(declared: DeclaredKey, key: string, parts: readonly Value[], value: Value): string {
+  #rowOf(declared: DeclaredKey, key: string, parts: readonly Value[], value: Value, exact?: LanguageValue): string {
     let isAltered = false
     const text = (original: string) => {
       if (!original.includes('\0')) return original
@@ -80,10 +80,10 @@ export class PendingRows {
     for (const [at, part] of declared.parts.entries())
       if (typeof part !== 'string') named.set(part.name, convert(parts[at] ?? null, text))
     const converted = convert(value, text)
-    const problem = typeProblem(converted, declared.value, 'the value')
+    const problem = typeProblem(exact ?? converted, declared.value, 'the value')
     if (problem !== undefined) this.#report(key, problem)
     if (isAltered) this.#note(key, declared, REPLACED)
-    const row = writeJson([key, named, converted])
+    const row = writeJson([key, named, exact ?? converted])
     this.#length += row.length
     return row
   }

@@ -9,10 +9,11 @@ export const FORMAT = 3
 /** Like the `_raw_` and `_archive_` tables, these contain undeclared fields or keys. */
 export const PRIVATE_TABLES = ['_moving', '_set_aside', '_unstorable']
 
-/** What Decree's records call the schema. */
+/** What Decree's records call the schema, and the oid of its `_decree_mirror`. */
 export interface Identity {
   readonly id: string
   readonly module: string
+  readonly oid: number
 }
 
 interface Found {
@@ -131,8 +132,8 @@ const TO_FORMAT_3 = [
 
 /** Returns what the schema has stored about itself. `selected` is null if all keys are. */
 export async function readSchema(target: Target) {
-  const [row] = await target.query<{ row: Identity & { relations: string; keys?: string[] | null } }>(
-    'SELECT to_jsonb(m) AS row FROM _decree_mirror m',
+  const [row] = await target.query<{ oid: number; row: Identity & { relations: string; keys?: string[] | null } }>(
+    'SELECT tableoid AS oid, to_jsonb(m) AS row FROM _decree_mirror m',
   )
   const { id = '', module = '', relations = '[]', keys = null } = row?.row ?? {}
   // Format 2 has not stored a declaration's later names.
@@ -152,7 +153,7 @@ export async function readSchema(target: Target) {
       `the table ${unkeyed.name} of ${target.subject} has no primary key, so its rows may be wrong; ${advice}`,
     )
   }
-  return { identity: { id, module }, relations: named, selected: keys }
+  return { identity: { id, module, oid: row?.oid ?? 0 }, relations: named, selected: keys }
 }
 
 /** Returns the roles besides the owner that have `privilege` on a table, or any privilege, as SQL names. */

@@ -104,11 +104,17 @@ export class Source {
     return readArchives(this.request).catch((error) => explainRejection(error, READ_ADVICE))
   }
 
-  /** Returns the keys of the deployed module, or none if it is not deployed or the token cannot read it. */
-  async readDeployedKeys(): Promise<readonly DeclaredKey[]> {
+  /** Returns the keys of a deployed module, or none if it is not deployed or the token cannot read it. */
+  async readDeployedKeys(module = this.module.name): Promise<readonly DeclaredKey[]> {
     const { access, timeoutMs } = this.#options
-    const deployed = await modulesOf(access).get(this.module.name, { timeoutMs }).catch(ignoreDenial)
+    const deployed = await modulesOf(access).get(module, { timeoutMs }).catch(ignoreDenial)
     return deployed ? [...(dataModelOf(deployed.source)?.keys.values() ?? [])] : []
+  }
+
+  /** Needs an administrator's token. */
+  async listModules(): Promise<readonly string[]> {
+    const { access, timeoutMs } = this.#options
+    return (await modulesOf(access).list({ timeoutMs })).map(({ name }) => name)
   }
 
   /** Returns the indexes of all modules, or undefined unless the token is an administrator's. */
