@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { administer } from '../../client/admin.ts'
-import type { Value } from '../../client/index.ts'
+import { key, type Value } from '../../client/index.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { connect, PATIENT } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
@@ -295,6 +295,48 @@ test('an erasure does not succeed while the view or _set_aside keeps the record'
   })
   postgres.query(`SET session_replication_role = replica; DELETE FROM traces._archive_entry WHERE parts ->> 'id' = '1'`)
   expect(await erase(`parts ->> 'id' = '1'`)).toMatchObject(failure('lacks 1 record'))
+})
+
+test('an erasure sees the defaults that the view shows', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy(
+    'tenants',
+    'key entry("tenants", id: int): {at: int, tenant: string = "acme", plan: {seats: int = 1} = {}};',
+  )
+  await db.run(`for id, fields in [{}, {plan: {seats: 2}}, {tenant: "beta"}] {
+    put key("tenants", id) merge(fields, {at: 1700000000000}); }`)
+  await mirrors.once('tenants', ...RULE)
+  const left = async (condition: string) => {
+    expect(await mirrors.once('tenants', '--erase', 'entry', '--where', condition, '--yes')).toMatchObject({
+      status: 0,
+    })
+    return postgres.query(`SELECT string_agg(id::text, ' ' ORDER BY id) FROM tenants.entry`)
+  }
+  expect(await left(`value ->> 'tenant' IS DISTINCT FROM 'acme'`)).toBe('0 1')
+  expect(await left(`value #>> '{plan, seats}' = '1'`)).toBe('1')
+  expect(await left(`NOT stored ? 'tenant'`)).toBe('')
+})
+
+test('a default replaces the value of an archived record only with consent', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  const deployFields = (fields: string) => deploy('fees', `key entry("fees", id: int): {at: int, ${fields}};`)
+  const migrate = (value: string) => postgres.query(`UPDATE fees._archive_entry SET value = ${value} || value`)
+  await deployFields('fee: int = 7, plan: {seats: int = 1}')
+  await db.put(key('fees', 1), { at: 1_700_000_000_000, plan: {} })
+  await mirrors.once('fees', ...RULE)
+  await deployFields('fee: int = 8, plan: {seats: int = 2}')
+  expect((await mirrors.once('fees', '--verify')).stdout).toContain('does not have this version of the key entry')
+  expect((await mirrors.once('fees')).stderr).toMatch(/a default in fee, .*a default in plan, .*--accept-changes/)
+  migrate(`'{"fee": 7}'`)
+  await deployFields('fee: int = 8, plan: {seats: int = 1, days: int = 30}')
+  const { status, stderr } = await mirrors.once('fees', '--accept-changes')
+  expect([status, stderr]).toEqual([0, expect.not.stringContaining('default')])
+
+  await deployFields('charge: int = 8')
+  expect(await mirrors.once('fees')).toMatchObject(failure('charge, which may be the new name of fee'))
+  migrate(`jsonb_build_object('charge', value -> 'fee')`)
+  expect(await mirrors.once('fees', '--accept-changes')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT charge FROM fees.entry')).toBe('7')
 })
 
 test('an erasure does not guess which archive a reused name means', async () => {

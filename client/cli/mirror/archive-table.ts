@@ -1,7 +1,8 @@
 import type { ArchiveRecord, Totals } from '../../admin/modules/archives.ts'
 import { describeReordering, isReordering } from './inherit.ts'
-import { literal, type Relation } from './relations.ts'
-import { CURRENT_HASH, rowHash, tablesOf } from './statements.ts'
+import type { Fault } from './refusal.ts'
+import { type Column, literal, type Relation } from './relations.ts'
+import { CURRENT_HASH, rowHash, tablesOf, valueWithDefaults } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 import { type Basis, type Batch, type Count, numberAfter } from './verdict.ts'
 
@@ -164,6 +165,33 @@ export class ArchiveTable {
     return this.#update(`doubt = concat_ws('; ', doubt, $1::text)`, [text])
   }
 
+  /** Finds the rows in which a default of the new `columns` would replace another default, or a renamed field's value. */
+  async findReplacedValues(columns: readonly Column[]): Promise<readonly Fault[]> {
+    const faults: Fault[] = []
+    const kept = new Set(columns.flatMap(({ isDeclared, origin }) => (isDeclared ? origin : [])))
+    for (const [at, old] of this.#relation.columns.entries()) {
+      const isRemoved = old.isDeclared && old.origin?.startsWith('field ') && !kept.has(old.origin)
+      // A field's new name has a later column.
+      for (const { isDeclared, origin = '', hasDefault, type, json, filtered = json } of columns.slice(at)) {
+        const before = old.filtered ?? old.json
+        const isHeir = isRemoved
+          ? hasDefault && type === old.type
+          : origin === old.origin && (hasDefault || old.hasDefault)
+        if (!isDeclared || !isHeir || filtered === before) continue
+        const name = origin.slice('field '.length)
+        const isDefault = `_jsonb(value -> ${literal(name)}) IS NULL AND _jsonb(${old.json}) IS NOT NULL`
+        // If nested fields were only added or only removed, one value contains the other.
+        const rows =
+          await this.#run(`SELECT FROM ${this.#tables.archive} WHERE ${isDefault} AND (${old.json}) IS DISTINCT FROM (${json})
+          OR ${!isRemoved} AND NOT (_jsonb(${before}) @> (${filtered}) OR _jsonb(${before}) <@ (${filtered})) LIMIT 1`)
+        const cause = isRemoved ? `which may be the new name of ${old.name}` : 'and would change with this version'
+        const text = `the archive of ${this.#relation.name} has rows that rely on a default in ${name}, ${cause} (to keep their values, store them in that field with SQL first)`
+        if (rows.length > 0) faults.push({ acceptance: 'changes', text })
+      }
+    }
+    return faults
+  }
+
   /** Gives the parts of all rows the `names` that the view has shown them under. The rows must have been counted. */
   async renameParts(names: ReadonlyMap<string, string>): Promise<void> {
     const { raw, archive } = this.#tables
@@ -184,17 +212,20 @@ export class ArchiveTable {
    */
   async erase(condition: string, own: Totals): Promise<Erasure> {
     const { raw, typed, archive } = this.#tables
-    const matches = `(${condition}\n)`
+    const matches = (table: string) => `ctid IN (SELECT _row FROM (SELECT ctid AS _row, key, parts, value AS stored,
+      ${valueWithDefaults(this.#relation)} AS value FROM ${table}) rows WHERE (${condition}\n))`
+    const aside = matches('_set_aside WHERE relation = $1')
     const [counts] = await this.#run<Erasure>(
-      `WITH shown AS (DELETE FROM ${archive} WHERE ${matches} RETURNING key, batch, hash),
-        hidden AS (DELETE FROM _set_aside WHERE relation = $1 AND ${matches} RETURNING key, batch, hash),
+      `WITH shown AS (DELETE FROM ${archive} WHERE ${matches(archive)} RETURNING key, batch, hash),
+        hidden AS (DELETE FROM _set_aside WHERE relation = $1 AND ${aside} RETURNING key, batch, hash),
         typed AS (DELETE FROM ${typed} USING shown WHERE _key = shown.key),
         counted AS (UPDATE _archives SET records = records - n, archived_before = CASE WHEN records > n THEN archived_before END
           FROM (SELECT count(*) FROM shown) erased (n) WHERE relation = $1),
         amended AS (INSERT INTO _amendments SELECT $1, batch, count(*), sum(hash)
           FROM (TABLE shown UNION ALL SELECT * FROM hidden WHERE NOT ${inHistory(own)}) rows GROUP BY batch)
-      SELECT count(DISTINCT key)::float8 AS erased, (SELECT count(*) FROM ${raw} WHERE ${matches})::float8 AS live,
-          (SELECT count(*) FROM _set_aside WHERE relation = $1 AND ${matches} IS NOT TRUE AND key IN (SELECT key FROM shown))::float8 AS "setAside"
+      SELECT count(DISTINCT key)::float8 AS erased, (SELECT count(*) FROM ${raw} WHERE ${matches(raw)})::float8 AS live,
+          (SELECT count(*) FROM _set_aside WHERE relation = $1 AND key IN (SELECT key FROM shown))::float8
+            - (SELECT count(*) FROM hidden WHERE key IN (SELECT key FROM shown)) AS "setAside"
         FROM (TABLE shown UNION ALL TABLE hidden) rows`,
       [this.#relation.name],
     )

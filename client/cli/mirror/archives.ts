@@ -221,9 +221,10 @@ export class Archives {
     const isOutdated = lacksLayout(progress, relation.key)
     if (isOutdated && this.#source.readsFile)
       throw new Refusal(`${text}; update the module's file, or pass the module's name instead`)
-    for (const module of isOutdated ? await this.#source.listModules() : [])
-      if ((await this.#source.readDeployedKeys(module)).some((key) => exchangesParts(key, relation.key)))
-        throw new Refusal(`${text}, and ${module} has its parts in another order; deploy both modules with one order`)
+    if (isOutdated)
+      for (const module of await this.#source.listModules())
+        if ((await this.#source.readDeployedKeys(module)).some((key) => exchangesParts(key, relation.key)))
+          throw new Refusal(`${text}, and ${module} has its parts in another order; deploy both modules with one order`)
     if (this.#acceptsLayout) return []
     const key = { ...relation.key, parts: progress.parts ?? relation.key.parts }
     if (!hasSameLayout(key, relation.key)) return [describeLayoutChange({ ...relation, key }, declarationOf(relation))]

@@ -3,7 +3,7 @@ import type { Request } from '../../program/requests.ts'
 import { readRecords, type StoredRecord } from './records.ts'
 import { type Column, literal, type Relation } from './relations.ts'
 import { jsonOfValue } from './rows.ts'
-import { CURRENT_HASH, columnName, surplusRows, tablesOf } from './statements.ts'
+import { CURRENT_HASH, columnName, objectOf, surplusRows, tablesOf } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 
 /**
@@ -30,9 +30,9 @@ export class LastCopies {
   async keepViewRows(isInDoubt: boolean): Promise<void> {
     const { columns } = this.#relation
     const whole = columns.findLast(({ json, origin }) => origin && json === 'value')
-    const value = whole ? asJson(whole) : objectOf(columns, 'field ')
+    const value = whole ? asJson(whole) : objectOf(columns, 'field ', asJson)
     const rows = surplusRows({ ...this.#relation, isRetired: false }, () => 'true')
-    await this.#setAside(isInDoubt, `SELECT _key, ${objectOf(columns, 'part ')}, ${value} ${rows}`)
+    await this.#setAside(isInDoubt, `SELECT _key, ${objectOf(columns, 'part ', asJson)}, ${value} ${rows}`)
   }
 
   /** Archives the copied records that meet the SQL condition `isDue`, and whose key neither Decree nor the archive has. */
@@ -80,12 +80,4 @@ function asJson(column: Column): string {
   const name = columnName(column)
   if (column.type !== 'bytea') return `to_jsonb(${name})`
   return `nullif(jsonb_build_object('$bytes', translate(encode(${name}, 'base64'), E'\\n', '')), '{"$bytes": null}')`
-}
-
-/** Returns SQL for an object with the columns whose origin begins with `kind`. */
-function objectOf(columns: readonly Column[], kind: string): string {
-  const chosen = columns.filter(({ origin }) => origin?.startsWith(kind))
-  const names = chosen.map(({ origin = '' }) => literal(origin.slice(kind.length)))
-  return `(SELECT coalesce(jsonb_object_agg(n, v), '{}')
-    FROM unnest(ARRAY[${names.join()}]::text[], ARRAY[${chosen.map(asJson).join()}]::jsonb[]) fields (n, v) WHERE v IS NOT NULL)`
 }

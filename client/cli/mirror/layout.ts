@@ -1,6 +1,7 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import { type ArchiveRecord, hasSameLayout } from '../../admin/modules/archives.ts'
 import { claimArchives } from './archive-sides.ts'
+import { ArchiveTable } from './archive-table.ts'
 import { describeReordering, inheritFromRaw, inheritOldKeys, inheritPartNames, isReordering } from './inherit.ts'
 import { type Fault, Refusal } from './refusal.ts'
 import {
@@ -55,7 +56,7 @@ export class Layout {
   readonly relations = new Map<string, Relation>()
   /** For each declaration of this version, the name of its relation. */
   readonly names = new Map<string, string>()
-  /** The changes of archived layouts, until `Archives` has taken them to ask for the user's consent. */
+  /** The changes of archived layouts and defaults, until `Archives` has taken them to ask for the user's consent. */
   readonly changes: Fault[] = []
   /** By relation, the new names for the parts of its stored rows. */
   readonly formerParts = new Map<string, ReadonlyMap<string, string>>()
@@ -185,6 +186,8 @@ export class Layout {
     const { name } = relation
     this.names.set(declared.name, name)
     const columns = columnsOf(declared, old?.columns ?? [])
+    if (old && this.#has('archive', old))
+      this.changes.push(...(await new ArchiveTable(this.#target, old).findReplacedValues(columns)))
     for (const [at, column] of columns.entries()) {
       const before = old?.columns[at]
       if (!before?.isDeclared || column.isDeclared) continue

@@ -47,6 +47,12 @@ test('a column is NULL beyond 200 nested types, where undeclared fields could no
   expect(filteredWith(201)).toContain("WHEN E'f200' THEN NULL")
 })
 
+test("a variant's column reads the tag twice, however many other variants there are", () => {
+  const variants = Array.from({ length: 40 }, (_, n) => `{kind: "k${n}", f${n}: int}`)
+  const last = columnsOf(declare(`key k("k"): ${variants.join(' | ')};`), []).at(-1)
+  expect(last?.json.match(/'kind'/g)).toHaveLength(2)
+})
+
 test('an archive follows its layout, and not the name of its declaration', () => {
   const key = storedKeyOf(declare('key k("k", payer: string, payee: string): int;'))
   const stored = { name: 'k', declared: 'k', key, columns: [], isArchived: true }

@@ -2,7 +2,7 @@
 import type { DeclaredKey, Field, RecordType, Type } from '../../../lang/ast.ts'
 import { writeJson } from '../../../lang/json/write.ts'
 import { required } from '../../../lang/module/conform.ts'
-import { acceptedBy } from '../../../lang/module/defaults.ts'
+import { acceptedBy, hasDefaults } from '../../../lang/module/defaults.ts'
 import { formatKey } from '../../../lang/module/signature.ts'
 import { canBeSameKey, withDefaults } from '../../../lang/module/stored-records.ts'
 import { fieldNamed, membersOf, tagsOf } from '../../../lang/module/variants.ts'
@@ -53,6 +53,8 @@ export interface Column {
   readonly json: string
   /** Like `json`, but nested records have their defaults, and no undeclared fields. Absent if the type contains no record. */
   readonly filtered?: string
+  /** Whether the field, or one inside it, has a default. */
+  readonly hasDefault?: boolean
   /** Absent for a column that only earlier versions of the module declare, which is NULL. */
   readonly isDeclared?: true
   /** An SQL condition, which is true if the value has its declared type. */
@@ -212,7 +214,10 @@ function declaredColumns({ parameters, value }: DeclaredKey): readonly Column[] 
   })
   const record = required(value)
   if (record.kind !== 'record' || record.fields.length > FIELDS_MAX)
-    return [...parts, { ...column('field', 'value', value, 'value'), fits: fits('value', value) }]
+    return [
+      ...parts,
+      { ...column('field', 'value', value, 'value'), fits: fits('value', value), hasDefault: hasDefaults(value) },
+    ]
   const fields = record.fields.map(({ name, type }) => {
     const forField = (sqlOf: (field: Field) => string, absent: string) => {
       const own = (variant: RecordType) => {
@@ -224,7 +229,15 @@ function declaredColumns({ parameters, value }: DeclaredKey): readonly Column[] 
     const json = forField((field) => fieldJson('value', field), 'NULL::jsonb')
     const filtered = forField((field) => withoutUndeclared(fieldJson('value', field), field.type), 'NULL::jsonb')
     const fitting = forField((field) => fits(`value -> ${literal(name)}`, acceptedBy(field)), 'true')
-    return { ...column('field', name, type, json, filtered), fits: `jsonb_typeof(value) = 'object' AND ${fitting}` }
+    const hasDefault = membersOf(record).some((variant) => {
+      const field = fieldNamed(variant, name)
+      return field !== undefined && (field.defaultText !== undefined || hasDefaults(field.type))
+    })
+    return {
+      ...column('field', name, type, json, filtered),
+      hasDefault,
+      fits: `jsonb_typeof(value) = 'object' AND ${fitting}`,
+    }
   })
   return [...parts, ...fields]
 }
@@ -242,13 +255,15 @@ function jsonb(text: string): string {
 
 /** Chooses the expression for the variant that the record `json` has. If they differ, an unknown variant gives NULL. */
 function byVariant(json: string, record: RecordType, sqlOf: (variant: RecordType) => string): string {
-  const results = membersOf(record).map(sqlOf)
   const tag = fieldNamed(record, record.variants?.tag ?? '')
-  if (tag === undefined || new Set(results).size === 1) return results[0] ?? ''
-  const cases = membersOf(record).map(
-    (member, at) =>
-      `WHEN _text(${fieldJson(json, tag)}) IN (${tagsOf(member, tag.name).map(literal).join(', ')}) THEN ${results[at]}`,
-  )
+  // Each case reads the tag again, so variants with the same expression share one.
+  const groups = new Map<string, readonly string[]>()
+  for (const member of membersOf(record)) {
+    const sql = sqlOf(member)
+    groups.set(sql, [...(groups.get(sql) ?? []), ...tagsOf(member, tag?.name ?? '').map(literal)])
+  }
+  if (tag === undefined || groups.size === 1) return [...groups.keys()].join()
+  const cases = Array.from(groups, ([sql, tags]) => `WHEN _text(${fieldJson(json, tag)}) IN (${tags}) THEN ${sql}`)
   return `CASE ${cases.join(' ')} END`
 }
 

@@ -93,6 +93,23 @@ export function projectionOf(relation: Relation, filter: KeyFilter = ALL_KEYS): 
   return `SELECT ${columns.join()} FROM (${records} OFFSET 0) records`
 }
 
+/** Returns SQL for an object with the columns whose origin begins with `kind`. */
+export function objectOf(columns: readonly Column[], kind: string, asJson: (column: Column) => string): string {
+  const chosen = columns.filter(({ origin }) => origin?.startsWith(kind))
+  const names = chosen.map(({ origin = '' }) => literal(origin.slice(kind.length)))
+  return `(SELECT coalesce(jsonb_object_agg(n, v), '{}')
+    FROM unnest(ARRAY[${names.join()}]::text[], ARRAY[${chosen.map(asJson).join()}]::jsonb[]) fields (n, v) WHERE v IS NOT NULL)`
+}
+
+/** Returns SQL for a row's `value` in which the fields that have defaults are as in the view. */
+export function valueWithDefaults({ columns, isRetired }: Relation): string {
+  const chosen = columns.filter(({ hasDefault, isDeclared }) => hasDefault && (isDeclared || isRetired))
+  const whole = chosen.find(({ json }) => json === 'value')
+  if (whole !== undefined || chosen.length === 0) return `coalesce(${whole?.filtered ?? 'NULL'}, value)`
+  const fields = objectOf(chosen, 'field ', ({ json, filtered }) => filtered ?? json)
+  return `CASE WHEN jsonb_typeof(value) = 'object' THEN value || ${fields} ELSE value END`
+}
+
 /** Returns the condition that the record `own` was archived under the key of an earlier layout. */
 export function hasOldKey(relation: Relation): string {
   const twins = `SELECT FROM ${tablesOf(relation).archive} WHERE parts = own.parts AND key <> own.key OFFSET 0`

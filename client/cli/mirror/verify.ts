@@ -1,5 +1,6 @@
 // Compares a snapshot of the copy and its archives with Decree.
 import { isDeepStrictEqual } from 'node:util'
+import type { DeclaredKey } from '../../../lang/ast.ts'
 import { countText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import type { Progress } from '../command-result.ts'
@@ -8,7 +9,7 @@ import { ArchiveTable } from './archive-table.ts'
 import { compareRecords, Findings } from './compare.ts'
 import { History } from './history.ts'
 import { type Acceptance, adviseOptions } from './refusal.ts'
-import { hasSameKeys } from './relations.ts'
+import { columnsOf, hasSameKeys, type Relation } from './relations.ts'
 import { enterSchema, FORMAT, readSchema, readStatus } from './schema.ts'
 import type { Source } from './source.ts'
 import { ALL_KEYS, fillingOf, surplusRows, wrongRows } from './statements.ts'
@@ -25,7 +26,7 @@ export async function verify(source: Source, target: Target, progress: Progress)
   if (status.position === '0') throw invalid(`${target.subject} is waiting for a reload; run mirror first`)
   const findings = new Findings()
   for (const key of source.module.keys.filter(({ name }) => selected?.includes(name) ?? true))
-    if (!relations.some((each) => !each.isRetired && each.declared === key.name && hasSameKeys(each.key, key))) {
+    if (!relations.some((each) => !each.isRetired && each.declared === key.name && hasVersion(each, key))) {
       findings.add(`the copy does not have this version of the key ${key.name}`)
       findings.advice = 'Run the mirror with this version of the module'
     }
@@ -65,6 +66,12 @@ export async function verify(source: Source, target: Target, progress: Progress)
     }
   }
   return { status, findings }
+}
+
+/** Other fields or defaults give the same records other rows. */
+function hasVersion(relation: Relation, key: DeclaredKey): boolean {
+  const columns = columnsOf(key, relation.columns)
+  return hasSameKeys(relation.key, key) && fillingOf({ ...relation, columns }) === fillingOf(relation)
 }
 
 /** Begins a snapshot during which no batch has been moved in Decree, so that both sides describe the same moment. */
