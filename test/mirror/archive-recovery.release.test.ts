@@ -303,7 +303,7 @@ test('an erasure sees the defaults that the view shows', async () => {
     'tenants',
     'key entry("tenants", id: int): {at: int, tenant: string = "acme", plan: {seats: int = 1} = {}};',
   )
-  await db.run(`for id, fields in [{}, {plan: {seats: 2}}, {tenant: "beta"}] {
+  await db.run(`for id, fields in [[0, {}], [1, {plan: {seats: 2}}], [2, {tenant: "beta"}]] {
     put key("tenants", id) merge(fields, {at: 1700000000000}); }`)
   await mirrors.once('tenants', ...RULE)
   const left = async (condition: string) => {
@@ -334,6 +334,10 @@ test('a default replaces the value of an archived record only with consent', asy
 
   await deployFields('charge: int = 8')
   expect(await mirrors.once('fees')).toMatchObject(failure('charge, which may be the new name of fee'))
+  await deployFields('charge: int?')
+  await mirrors.once('fees')
+  await deployFields('charge: int = 8')
+  expect(await mirrors.once('fees'), 'in two versions').toMatchObject(failure('may be the new name of fee'))
   migrate(`jsonb_build_object('charge', value -> 'fee')`)
   expect(await mirrors.once('fees', '--accept-changes')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT charge FROM fees.entry')).toBe('7')

@@ -169,13 +169,16 @@ export class ArchiveTable {
   async findReplacedValues(columns: readonly Column[]): Promise<readonly Fault[]> {
     const faults: Fault[] = []
     const kept = new Set(columns.flatMap(({ isDeclared, origin }) => (isDeclared ? origin : [])))
+    const hadNoDefault = new Set(
+      this.#relation.columns.map((each) => each.isDeclared && !each.hasDefault && each.origin),
+    )
     for (const [at, old] of this.#relation.columns.entries()) {
-      const isRemoved = old.isDeclared && old.origin?.startsWith('field ') && !kept.has(old.origin)
+      const isRemoved = old.origin?.startsWith('field ') && !kept.has(old.origin)
       // A field's new name has a later column.
       for (const { isDeclared, origin = '', hasDefault, type, json, filtered = json } of columns.slice(at)) {
         const before = old.filtered ?? old.json
         const isHeir = isRemoved
-          ? hasDefault && type === old.type
+          ? hasDefault && type === old.type && (old.isDeclared || hadNoDefault.has(origin))
           : origin === old.origin && (hasDefault || old.hasDefault)
         if (!isDeclared || !isHeir || filtered === before) continue
         const name = origin.slice('field '.length)
