@@ -168,6 +168,8 @@ export class ArchiveTable {
   /** Finds the rows in which a default of the new `columns` would replace another default, or a renamed field's value. */
   async findReplacedValues(columns: readonly Column[]): Promise<readonly Fault[]> {
     const faults: Fault[] = []
+    const values = `SELECT value FROM ${this.#tables.archive} UNION ALL SELECT (r ->> 'row')::jsonb -> 2
+      FROM _moving, json_array_elements(batch::json -> 'records') r WHERE relation = ${this.#name}`
     const kept = new Set(columns.flatMap(({ isDeclared, origin }) => (isDeclared ? origin : [])))
     const hadNoDefault = new Set(
       this.#relation.columns.map((each) => each.isDeclared && !each.hasDefault && each.origin),
@@ -185,10 +187,10 @@ export class ArchiveTable {
         const isDefault = `_jsonb(value -> ${literal(name)}) IS NULL AND _jsonb(${old.json}) IS NOT NULL`
         // If nested fields were only added or only removed, one value contains the other.
         const rows =
-          await this.#run(`SELECT FROM ${this.#tables.archive} WHERE ${isDefault} AND (${old.json}) IS DISTINCT FROM (${json})
+          await this.#run(`SELECT FROM (${values}) rows WHERE ${isDefault} AND (${old.json}) IS DISTINCT FROM (${json})
           OR ${!isRemoved} AND NOT (_jsonb(${before}) @> (${filtered}) OR _jsonb(${before}) <@ (${filtered})) LIMIT 1`)
         const cause = isRemoved ? `which may be the new name of ${old.name}` : 'and would change with this version'
-        const text = `the archive of ${this.#relation.name} has rows that rely on a default in ${name}, ${cause} (to keep their values, store them in that field with SQL first)`
+        const text = `the archive of ${this.#relation.name} has rows that rely on a default in ${name}, ${cause} (to keep their values, store them in that field with SQL)`
         if (rows.length > 0) faults.push({ acceptance: 'changes', text })
       }
     }
