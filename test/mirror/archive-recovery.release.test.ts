@@ -345,13 +345,13 @@ test('a default replaces the value of an archived record only with consent', asy
 
 test('a changed default also needs consent if only an unfinished batch relies on it', async () => {
   const { mirrors, deploy } = site
-  const deployFee = (fee: number) => deploy('late', entryOf('late').replace('at: int', `at: int, fee: int = ${fee}`))
+  const deployFee = (fee: number) => deploy('owed', entryOf('owed').replace('at: int', `at: int, fee: int = ${fee}`))
   await deployFee(7)
-  await mirrors.once('late', ...RULE)
-  await book('late', 0, 3)
-  await mirrors.interruptBatch('late', 'entry', RULE)
+  await mirrors.once('owed', ...RULE)
+  await book('owed', 0, 3)
+  await mirrors.interruptBatch('owed', 'entry', RULE)
   await deployFee(8)
-  expect(await mirrors.once('late')).toMatchObject(failure('rely on a default in fee'))
+  expect(await mirrors.once('owed')).toMatchObject(failure('rely on a default in fee'))
 })
 
 test('an erasure does not guess which archive a reused name means', async () => {
