@@ -64,16 +64,20 @@ function moduleOf(name: string, fields: readonly Added[], hasDefaults: boolean, 
   )
   const variants = `Base & {kind: "card"${or('"card"')}} | Base & {kind: "bank", iban: string${or('"none"')}}`
   const indexes = [...fields.flatMap(({ indexes }) => indexes), ...(isUnion ? ['(kind) count(kind)'] : [])]
+  // `deploy` compares an index with its earlier version, so a name must not pass to another index.
+  const nameOf = (n: number) => (isUnion && n === indexes.length - 1 ? 'kinds' : `i${n}`)
   const reads = indexes.flatMap((index, n) => [
-    `[r for _, r in scan i${n}() limit 99]`,
-    `[r for _, r in scan i${n}() columns limit 99]`,
-    ...(index.includes('count') ? [index.includes('count()') ? `i${n}().count` : `scan i${n}() groups limit 99`] : []),
+    `[r for _, r in scan ${nameOf(n)}() limit 99]`,
+    `[r for _, r in scan ${nameOf(n)}() columns limit 99]`,
+    ...(index.includes('count')
+      ? [index.includes('count()') ? `${nameOf(n)}().count` : `scan ${nameOf(n)}() groups limit 99`]
+      : []),
   ])
   return `module ${name};
     type Base = {${['cents: int', ...declared].join(', ')}};
     type Row = ${isUnion ? variants : 'Base'};
     key row("${name}", id: int): Row;
-    ${indexes.map((index, n) => `index i${n} of row${index};`).join('\n')}
+    ${indexes.map((index, n) => `index ${nameOf(n)} of row${index};`).join('\n')}
     export program read() { return [${['[r for _, r in scan row() limit 99]', ...reads].join(', ')}]; }
     export program raise(id: int): Row? {
       old = get row(id);
