@@ -1,6 +1,7 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import { type ArchiveRecord, hasSameLayout } from '../../admin/modules/archives.ts'
 import { claimArchives } from './archive-sides.ts'
+import { ArchiveTable } from './archive-table.ts'
 import { describeReordering, inheritFromRaw, inheritOldKeys, inheritPartNames, isReordering } from './inherit.ts'
 import { type Fault, Refusal } from './refusal.ts'
 import {
@@ -16,7 +17,7 @@ import {
   storedKeyOf,
   undeclared,
 } from './relations.ts'
-import { type Identity, PRIVATE_TABLES, readSchema, restrict } from './schema.ts'
+import { type Identity, PRIVATE_TABLES, readSchema, requestReload, restrict } from './schema.ts'
 import {
   ALL_KEYS,
   alterColumns,
@@ -55,7 +56,7 @@ export class Layout {
   readonly relations = new Map<string, Relation>()
   /** For each declaration of this version, the name of its relation. */
   readonly names = new Map<string, string>()
-  /** The changes of archived layouts, until `Archives` has taken them to ask for the user's consent. */
+  /** The changes of archived layouts and defaults, until `Archives` has taken them to ask for the user's consent. */
   readonly changes: Fault[] = []
   /** By relation, the new names for the parts of its stored rows. */
   readonly formerParts = new Map<string, ReadonlyMap<string, string>>()
@@ -130,6 +131,9 @@ export class Layout {
         UNION ALL SELECT typname, NULL FROM pg_type WHERE typtype IN ('d', 'e') AND pg_type_is_visible(oid)`,
     )
     this.#existing = new Map(names.map(({ name, options }) => [name, options]))
+    // A dump may have omitted the data of some tables.
+    if (stored.some(({ storedIn = this.identity.oid }) => storedIn !== this.identity.oid))
+      await requestReload(this.#target, true)
     const [state] = await this.#target.query<{ problems: string | null; rebuild: boolean }>(
       'SELECT problems, rebuild FROM _decree_mirror FOR UPDATE',
     )
@@ -182,6 +186,8 @@ export class Layout {
     const { name } = relation
     this.names.set(declared.name, name)
     const columns = columnsOf(declared, old?.columns ?? [])
+    if (old && this.#has('archive', old))
+      this.changes.push(...(await new ArchiveTable(this.#target, old).findReplacedValues(columns)))
     for (const [at, column] of columns.entries()) {
       const before = old?.columns[at]
       if (!before?.isDeclared || column.isDeclared) continue
@@ -366,7 +372,9 @@ export class Layout {
   }
 
   async #save(): Promise<void> {
-    const relations = JSON.stringify([...this.relations.values()])
+    const relations = JSON.stringify(
+      Array.from(this.relations.values(), (each) => ({ ...each, storedIn: this.identity.oid })),
+    )
     await this.#target.query('UPDATE _decree_mirror SET relations = $1, problems = $2', [relations, this.#problems])
   }
 }

@@ -2,7 +2,7 @@
 import type { DeclaredKey, Field, RecordType, Type } from '../../../lang/ast.ts'
 import { writeJson } from '../../../lang/json/write.ts'
 import { required } from '../../../lang/module/conform.ts'
-import { acceptedBy } from '../../../lang/module/defaults.ts'
+import { acceptedBy, hasDefaults } from '../../../lang/module/defaults.ts'
 import { formatKey } from '../../../lang/module/signature.ts'
 import { canBeSameKey, withDefaults } from '../../../lang/module/stored-records.ts'
 import { fieldNamed, membersOf, tagsOf } from '../../../lang/module/variants.ts'
@@ -35,6 +35,8 @@ export interface Relation {
   /** Hashes of the SQL with which the typed table was last filled, and the view was last defined. */
   readonly filled?: string
   readonly shown?: string
+  /** The oid of `_decree_mirror` when this was stored. A restore from a dump changes it. */
+  readonly storedIn?: number
 }
 
 /** A declaration without its value, and without the compiler's details. */
@@ -51,6 +53,8 @@ export interface Column {
   readonly json: string
   /** Like `json`, but nested records have their defaults, and no undeclared fields. Absent if the type contains no record. */
   readonly filtered?: string
+  /** Whether the field, or one inside it, has a default. */
+  readonly hasDefault?: boolean
   /** Absent for a column that only earlier versions of the module declare, which is NULL. */
   readonly isDeclared?: true
   /** An SQL condition, which is true if the value has its declared type. */
@@ -135,6 +139,13 @@ export function hasSameKeys(a: StoredKey, b: StoredKey): boolean {
   return JSON.stringify(partsOf(a)) === JSON.stringify(partsOf(b))
 }
 
+/** Whether two declarations can produce the same key, but have a part's name in different places. */
+export function exchangesParts(a: KeyLayout, b: KeyLayout): boolean {
+  const isMoved = (name: string, at: number) =>
+    b.parts.some((part, place) => typeof part !== 'string' && part.name === name && place !== at)
+  return canBeSameKey(a, b) && a.parts.some((part, at) => typeof part !== 'string' && isMoved(part.name, at))
+}
+
 /** PostgreSQL's text cannot contain U+0000. */
 export function storable(text: string): string {
   return text.replaceAll('\0', '\ufffd')
@@ -203,7 +214,10 @@ function declaredColumns({ parameters, value }: DeclaredKey): readonly Column[] 
   })
   const record = required(value)
   if (record.kind !== 'record' || record.fields.length > FIELDS_MAX)
-    return [...parts, { ...column('field', 'value', value, 'value'), fits: fits('value', value) }]
+    return [
+      ...parts,
+      { ...column('field', 'value', value, 'value'), fits: fits('value', value), hasDefault: hasDefaults(value) },
+    ]
   const fields = record.fields.map(({ name, type }) => {
     const forField = (sqlOf: (field: Field) => string, absent: string) => {
       const own = (variant: RecordType) => {
@@ -215,7 +229,15 @@ function declaredColumns({ parameters, value }: DeclaredKey): readonly Column[] 
     const json = forField((field) => fieldJson('value', field), 'NULL::jsonb')
     const filtered = forField((field) => withoutUndeclared(fieldJson('value', field), field.type), 'NULL::jsonb')
     const fitting = forField((field) => fits(`value -> ${literal(name)}`, acceptedBy(field)), 'true')
-    return { ...column('field', name, type, json, filtered), fits: `jsonb_typeof(value) = 'object' AND ${fitting}` }
+    const hasDefault = membersOf(record).some((variant) => {
+      const field = fieldNamed(variant, name)
+      return field !== undefined && (field.defaultText !== undefined || hasDefaults(field.type))
+    })
+    return {
+      ...column('field', name, type, json, filtered),
+      hasDefault,
+      fits: `jsonb_typeof(value) = 'object' AND ${fitting}`,
+    }
   })
   return [...parts, ...fields]
 }
@@ -233,13 +255,15 @@ function jsonb(text: string): string {
 
 /** Chooses the expression for the variant that the record `json` has. If they differ, an unknown variant gives NULL. */
 function byVariant(json: string, record: RecordType, sqlOf: (variant: RecordType) => string): string {
-  const results = membersOf(record).map(sqlOf)
   const tag = fieldNamed(record, record.variants?.tag ?? '')
-  if (tag === undefined || new Set(results).size === 1) return results[0] ?? ''
-  const cases = membersOf(record).map(
-    (member, at) =>
-      `WHEN _text(${fieldJson(json, tag)}) IN (${tagsOf(member, tag.name).map(literal).join(', ')}) THEN ${results[at]}`,
-  )
+  // Each case reads the tag again, so variants with the same expression share one.
+  const groups = new Map<string, readonly string[]>()
+  for (const member of membersOf(record)) {
+    const sql = sqlOf(member)
+    groups.set(sql, [...(groups.get(sql) ?? []), ...tagsOf(member, tag?.name ?? '').map(literal)])
+  }
+  if (tag === undefined || groups.size === 1) return [...groups.keys()].join()
+  const cases = Array.from(groups, ([sql, tags]) => `WHEN _text(${fieldJson(json, tag)}) IN (${tags}) THEN ${sql}`)
   return `CASE ${cases.join(' ')} END`
 }
 
