@@ -44,7 +44,7 @@ export interface AdminHandler extends BackupHandler {
   transfer(to: string): Promise<HandOffResponse>
   changeMembers(request: MemberRequest): ChangeMembersResponse
   restore(request: RestoreRequest): Promise<RestoreResponse>
-  /** Compacts this node's data file, unless `signal` is aborted first. */
+  /** Compacts this node's files, unless `signal` is aborted first. */
   compact(signal: AbortSignal): Promise<CompactResponse>
   /** Handles a token management request. Rejects with `NotAllowed` if the caller lacks permission. */
   changeTokens(request: TokenRequest, caller?: Caller): Promise<TokensResponse>
