@@ -4,6 +4,7 @@ import { startServer } from '../../client/server.ts'
 import { freeAddress } from '../../proto/testing/addresses.ts'
 import { connect } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
+import { waitFor } from '../support/wait.ts'
 
 const DENIED = { code: 'not_allowed' }
 
@@ -27,7 +28,8 @@ test('a server enforces the tokens that another server adds, suspends and revoke
   await tokens.suspend('app')
   await expect(db.get('open')).rejects.toMatchObject(DENIED)
   await tokens.resume('app')
-  expect(await db.get('open')).toBe(1)
+  // The second server's periodic check may still close the stream, and with it the call.
+  expect(await waitFor('the resumed token', () => db.get('open'))).toBe(1)
   await tokens.revoke('app')
   await expect(db.get('open')).rejects.toMatchObject(DENIED)
 })
