@@ -122,7 +122,7 @@ export class SimSortedFiles {
       startJobs: (onCorrected) => this.#observe(host.startJobs(onCorrected) as LocalJobs),
       failed: (thrown) => {
         if (!isHeld()) return
-        this.#hasFoundDamage ||= damageIn(thrown) !== null && this.isDamaged
+        this.#noteDamage(thrown)
         failed(thrown)
       },
       warn: (message) => {
@@ -182,7 +182,17 @@ export class SimSortedFiles {
   #observe(jobs: LocalJobs): LocalJobs {
     const merge = jobs.merge.bind(jobs)
     jobs.merge = (...step) => merge(...step).finally(() => this.#witness.record('sorted files merged'))
+    const writeStaged = jobs.writeStaged.bind(jobs)
+    jobs.writeStaged = (...commit) => {
+      const writing = writeStaged(...commit)
+      writing.catch((thrown) => this.#noteDamage(thrown))
+      return writing
+    }
     return jobs
+  }
+
+  #noteDamage(thrown: unknown): void {
+    this.#hasFoundDamage ||= damageIn(thrown) !== null && this.isDamaged
   }
 }
 
