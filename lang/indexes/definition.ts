@@ -22,10 +22,9 @@ export interface IndexDefinition {
 }
 
 /** Returns the text that identifies a declaration's definition. Stores keep this text, so its form must never change. */
-export const definitionOf = memoize(({ key, columns, isUnique, count, sum }: DeclaredIndex): string => {
-  const used = new Set(
-    [...columns.filter(({ part }) => part === undefined), ...(sum ? [sum] : [])].map(({ name }) => name),
-  )
+export const definitionOf = memoize((index: DeclaredIndex): string => {
+  const { key, columns, isUnique, count, sum } = index
+  const used = new Set(fieldsReadBy(index).map(({ name }) => name))
   const defaults = [...used].flatMap((name) => {
     const text = key.value.kind === 'record' ? fieldNamed(key.value, name)?.defaultText : undefined
     return text === undefined ? [] : [[name, text] as const]
@@ -76,6 +75,11 @@ export function parseDefinition(text: string): IndexDefinition {
 
 const NOTHING = {}
 export const INVALID_DEFINITION = 'the definition of the index is invalid'
+
+/** The columns that are not parts of the key, and the summed field. */
+export function fieldsReadBy({ columns, sum }: DeclaredIndex) {
+  return [...columns.filter(({ part }) => part === undefined), ...(sum ? [sum] : [])]
+}
 
 const defaultsOf = memoize(
   ({ defaults }: IndexDefinition) => new Map(defaults?.map(([name, text]) => [name, parseDefault(text)])),

@@ -2,7 +2,7 @@ import type { DeclaredIndex, DeclaredKey, Field, IndexColumn, IndexDeclaration, 
 import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { exceeded, TokenError } from '../errors.ts'
-import { definitionOf } from '../indexes/definition.ts'
+import { definitionOf, fieldsReadBy } from '../indexes/definition.ts'
 import { limits } from '../limits.ts'
 import { required } from './conform.ts'
 import { formatType } from './signature.ts'
@@ -61,9 +61,10 @@ function checkCounters({ isUnique, key, columns, count, sum, at }: DeclaredIndex
 }
 
 /** An index does not know the variants of a union, so it gives all records the same default. */
-function checkDefaults({ key: { value }, columns, sum }: DeclaredIndex): void {
+function checkDefaults(index: DeclaredIndex): void {
+  const { value } = index.key
   if (value.kind !== 'record') return
-  for (const { name, at } of [...columns.filter(({ part }) => part === undefined), ...(sum ? [sum] : [])]) {
+  for (const { name, at } of fieldsReadBy(index)) {
     const hasDefault = (record: RecordType) => fieldNamed(record, name)?.defaultText !== undefined
     if (!hasDefault(value) && membersOf(value).some(hasDefault))
       throw syntaxError(`${abbreviate(name)} can be indexed only if all records of the union have the same default`, at)

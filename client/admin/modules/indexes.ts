@@ -114,11 +114,13 @@ export class Indexes {
       const keys = layout.map((part) => (typeof part === 'string' ? '*' : part.join('|'))).join('/')
       const names = columns.map((column) => (typeof column === 'number' ? `part ${column + 1}` : String(column)))
       const counted = count === undefined ? '' : ` count(${names.slice(0, count).join(', ')})`
+      const summed = sum === undefined ? '' : ` sum(${sum})`
+      const defaulted = defaults.map(([field, text]) => `; ${field} = ${text}`).join('')
       return {
         ...index,
         state: index.state as StoredIndex['state'],
         isUnique,
-        description: `${keys}: ${names.join(', ')}${counted}${sum === undefined ? '' : ` sum(${sum})`}${defaults.map(([field, text]) => `; ${field} = ${text}`).join('')}`,
+        description: `${keys}: ${names.join(', ')}${counted}${summed}${defaulted}`,
       }
     })
   }

@@ -1,5 +1,6 @@
 // Builds the form for a module's program from the types of its parameters, and converts the form to JSON.
 import type { Field, RecordType, Type } from '../../../lang/ast.ts'
+import { required } from '../../../lang/module/conform.ts'
 import { isOmittable } from '../../../lang/module/defaults.ts'
 import { calledName } from '../../../lang/module/names.ts'
 import { formatType } from '../../../lang/module/signature.ts'
@@ -49,7 +50,7 @@ function formOf(fields: readonly Field[], entered: ReadonlyMap<string, string>, 
   const forms = fields.map((field): Form => {
     const { name, defaultText, doc } = field
     const path = [...outer, name].join('.')
-    const type = field.type.kind === 'optional' ? field.type.of : field.type
+    const type = required(field.type)
     // An example fills in a whole record.
     if (type.kind === 'record' && outer.length < DEPTH_MAX && !entered.get(path)) {
       const tag = entered.get(`${path}.${type.variants?.tag}`) || null
@@ -80,7 +81,7 @@ function chosenFields(type: RecordType, tagValue: string | null): readonly Field
 
 /** A string needs no quotes. Any other text that is not JSON also becomes a string, which the check then reports. */
 function jsonOf(text: string, declared: Type | undefined): string {
-  const type = declared?.kind === 'optional' ? declared.of : declared
+  const type = declared && required(declared)
   return type?.kind === 'string' || type?.kind === 'union' || !isJson(text) ? JSON.stringify(text) : text
 }
 
