@@ -42,7 +42,7 @@ export interface EngineHost {
   isBacklogged(): boolean
   /** Returns false if another process may have taken over this node's storage. See `OpenStorage.isHeld`. */
   holdsStorage(): boolean
-  /** Whether storage is so slow that reads should not wait for pending writes. See `OpenStorage.areSyncsCostly`. */
+  /** Whether storage is so slow that reads should not wait for pending writes. See `OpenStorage.isSlow`. */
   areSyncsCostly(): boolean
   /** See `OpenStorage.syncMs`. */
   syncMs?(): number

@@ -187,7 +187,7 @@ export class DurableStore {
    * writes to commit. On slow storage, the leader waits only for the writes that affect the read.
    */
   get areSyncsCostly(): boolean {
-    return this.#storage.areSyncsCostly?.() ?? false
+    return this.#storage.isSlow?.() ?? false
   }
 
   /** See `OpenStorage.syncMs`. */

@@ -53,7 +53,7 @@ export interface OpenStorage {
    * A read on the leader normally waits for all pending writes to commit. On slow storage, the read waits only for the
    * writes that affect its data.
    */
-  areSyncsCostly?(): boolean
+  isSlow?(): boolean
   /** The median duration of the log's latest syncs in ms, or 0 if it is unknown. A node with slow syncs avoids leading. */
   syncMs?(): number
   /**

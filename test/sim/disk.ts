@@ -142,7 +142,7 @@ export class SimDisk {
         receive: async (bytes) => receivedFile(bytes, write, (rows) => this.#load(rows, user, write)),
       }),
       isHeld,
-      areSyncsCostly: () => this.behavior.commitMs > 1,
+      isSlow: () => this.behavior.commitMs > 1,
       syncMs: () => (this.isTimed ? this.behavior.commitMs : 0),
       isDeleted: () => isHeld() && this.#isDeleted,
       save: (checkpoint) => this.#save(user, take, isHeld, checkpoint),

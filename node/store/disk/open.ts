@@ -160,7 +160,7 @@ function storageOf(
     isDeleted: () => saver.isDeleted(),
     save: (checkpoint) => saver.save(checkpoint),
     transfer: tables,
-    areSyncsCostly: () => segments.areSyncsCostly,
+    isSlow: () => segments.areSyncsCostly,
     syncMs: () => segments.syncMs,
     checkpointBytes: scaled(place, CHECKPOINTER_DEFAULTS.checkpointBytes),
     measure: (pendingBytes = 0) => {
