@@ -317,7 +317,7 @@ test('an erasure sees the defaults that the view shows', async () => {
   expect(await left(`NOT stored ? 'tenant'`)).toBe('')
 })
 
-test('a default replaces the value of an archived record only with consent', async () => {
+test('a new version hides or changes the values of archived records only with consent', async () => {
   const { postgres, db, mirrors, deploy } = site
   const deployFields = (fields: string) => deploy('fees', `key entry("fees", id: int): {at: int, ${fields}};`)
   const migrate = (value: string) => postgres.query(`UPDATE fees._archive_entry SET value = ${value} || value`)
@@ -326,18 +326,18 @@ test('a default replaces the value of an archived record only with consent', asy
   await mirrors.once('fees', ...RULE)
   await deployFields('fee: int = 8, plan: {seats: int = 2}')
   expect((await mirrors.once('fees', '--verify')).stdout).toContain('does not have this version of the key entry')
-  expect((await mirrors.once('fees')).stderr).toMatch(/a default in fee, .*a default in plan, .*--accept-changes/)
+  expect((await mirrors.once('fees')).stderr).toMatch(/archived values of fee, plan in entry.*--accept-changes/)
   migrate(`'{"fee": 7}'`)
   await deployFields('fee: int = 8, plan: {seats: int = 1, days: int = 30}')
   const { status, stderr } = await mirrors.once('fees', '--accept-changes')
-  expect([status, stderr]).toEqual([0, expect.not.stringContaining('default')])
+  expect([status, stderr]).toEqual([0, expect.not.stringContaining('archived values')])
 
-  await deployFields('charge: int = 8')
-  expect(await mirrors.once('fees')).toMatchObject(failure('charge, which may be the new name of fee'))
-  await deployFields('charge: int?')
-  await mirrors.once('fees')
-  await deployFields('charge: int = 8')
-  expect(await mirrors.once('fees'), 'in two versions').toMatchObject(failure('may be the new name of fee'))
+  await deployFields('fee: int = 8, plan: {users: int?, days: int = 30}')
+  expect(await mirrors.once('fees')).toMatchObject(failure('archived values of plan in'))
+  for (const renamed of ['charge: int', 'charge: int?', 'charge: float = 8.0', 'charge: int = 8']) {
+    await deployFields(renamed)
+    expect(await mirrors.once('fees'), renamed).toMatchObject(failure('archived values of fee, plan in'))
+  }
   migrate(`jsonb_build_object('charge', value -> 'fee')`)
   expect(await mirrors.once('fees', '--accept-changes')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT charge FROM fees.entry')).toBe('7')
@@ -351,7 +351,7 @@ test('a changed default also needs consent if only an unfinished batch relies on
   await book('owed', 0, 3)
   await mirrors.interruptBatch('owed', 'entry', RULE)
   await deployFee(8)
-  expect(await mirrors.once('owed')).toMatchObject(failure('rely on a default in fee'))
+  expect(await mirrors.once('owed')).toMatchObject(failure('archived values of fee'))
 })
 
 test('an erasure does not guess which archive a reused name means', async () => {

@@ -165,36 +165,24 @@ export class ArchiveTable {
     return this.#update(`doubt = concat_ws('; ', doubt, $1::text)`, [text])
   }
 
-  /** Finds the rows in which a default of the new `columns` would replace another default, or a renamed field's value. */
-  async findReplacedValues(columns: readonly Column[]): Promise<readonly Fault[]> {
-    const faults: Fault[] = []
-    const values = `SELECT value FROM ${this.#tables.archive} UNION ALL SELECT (r ->> 'row')::jsonb -> 2
-      FROM _moving, json_array_elements(batch::json -> 'records') r WHERE relation = ${this.#name}`
-    const kept = new Set(columns.flatMap(({ isDeclared, origin }) => (isDeclared ? origin : [])))
-    const hadNoDefault = new Set(
-      this.#relation.columns.map((each) => each.isDeclared && !each.hasDefault && each.origin),
-    )
-    for (const [at, old] of this.#relation.columns.entries()) {
-      const isRemoved = old.origin?.startsWith('field ') && !kept.has(old.origin)
-      // A field's new name has a later column.
-      for (const { isDeclared, origin = '', hasDefault, type, json, filtered = json } of columns.slice(at)) {
-        const before = old.filtered ?? old.json
-        const isHeir = isRemoved
-          ? hasDefault && type === old.type && (old.isDeclared || hadNoDefault.has(origin))
-          : origin === old.origin && (hasDefault || old.hasDefault)
-        if (!isDeclared || !isHeir || filtered === before) continue
-        const name = origin.slice('field '.length)
-        const isDefault = `_jsonb(value -> ${literal(name)}) IS NULL AND _jsonb(${old.json}) IS NOT NULL`
-        // If nested fields were only added or only removed, one value contains the other.
-        const rows =
-          await this.#run(`SELECT FROM (${values}) rows WHERE ${isDefault} AND (${old.json}) IS DISTINCT FROM (${json})
-          OR ${!isRemoved} AND NOT (_jsonb(${before}) @> (${filtered}) OR _jsonb(${before}) <@ (${filtered})) LIMIT 1`)
-        const cause = isRemoved ? `which may be the new name of ${old.name}` : 'and would change with this version'
-        const text = `the archive of ${this.#relation.name} has rows that rely on a default in ${name}, ${cause} (to keep their values, store them in that field with SQL)`
-        if (rows.length > 0) faults.push({ acceptance: 'changes', text })
-      }
+  /** Finds the fields whose archived values the new `columns` would hide or change. A removal may be half of a rename. */
+  async findLostValues(columns: readonly Column[]): Promise<readonly Fault[]> {
+    const { name, isRetired } = this.#relation
+    const rows = `SELECT value FROM ${this.#tables.archive}
+      UNION ALL SELECT value FROM _set_aside WHERE relation = ${this.#name} AND batch > 0
+      UNION ALL SELECT (r ->> 'row')::jsonb -> 2 FROM _moving, json_array_elements(batch::json -> 'records') r WHERE relation = ${this.#name}`
+    const lost: string[] = []
+    for (const old of this.#relation.columns.filter(({ origin }) => origin?.startsWith('field '))) {
+      const heir = columns.find(({ origin, isDeclared }) => isDeclared && origin === old.origin)
+      const before = old.filtered ?? old.json
+      const after = heir?.filtered ?? heir?.json ?? 'NULL::jsonb'
+      if (after === before || !(heir || old.isDeclared || isRetired)) continue
+      const isLost = `_jsonb(${before}) IS NOT NULL AND (jsonb_strip_nulls(${before}) <@ (${after})) IS NOT TRUE`
+      if ((await this.#run(`SELECT FROM (${rows}) rows WHERE ${isLost} LIMIT 1`)).length > 0) lost.push(old.name)
     }
-    return faults
+    const advice = 'after a rename or a change of a default, store the values in SQL first'
+    const text = `this version would hide or change the archived values of ${lost.join(', ')} in ${name} (${advice})`
+    return lost.length === 0 ? [] : [{ acceptance: 'changes', text }]
   }
 
   /** Gives the parts of all rows the `names` that the view has shown them under. The rows must have been counted. */

@@ -95,7 +95,7 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
       'with --archive: accept that counts, sums and unique indexes ignore the archive',
     )
     .option('--accept-loss', 'with --once: continue although archived records, or their totals in Decree, are missing')
-    .option('--accept-changes', "with --once: accept an archive's rows that SQL or a default has changed")
+    .option('--accept-changes', "with --once: accept an archive's rows that SQL or the module has changed")
     .option('--accept-layout', "with --once: accept an archived key's new layout, after its migration in Decree")
     .option(
       '--erase <key>',

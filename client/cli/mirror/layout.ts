@@ -56,7 +56,7 @@ export class Layout {
   readonly relations = new Map<string, Relation>()
   /** For each declaration of this version, the name of its relation. */
   readonly names = new Map<string, string>()
-  /** The changes of archived layouts and defaults, until `Archives` has taken them to ask for the user's consent. */
+  /** The changes of archived layouts and values, until `Archives` has taken them to ask for the user's consent. */
   readonly changes: Fault[] = []
   /** By relation, the new names for the parts of its stored rows. */
   readonly formerParts = new Map<string, ReadonlyMap<string, string>>()
@@ -187,7 +187,7 @@ export class Layout {
     this.names.set(declared.name, name)
     const columns = columnsOf(declared, old?.columns ?? [])
     if (old && this.#has('archive', old))
-      this.changes.push(...(await new ArchiveTable(this.#target, old).findReplacedValues(columns)))
+      this.changes.push(...(await new ArchiveTable(this.#target, old).findLostValues(columns)))
     for (const [at, column] of columns.entries()) {
       const before = old?.columns[at]
       if (!before?.isDeclared || column.isDeclared) continue
