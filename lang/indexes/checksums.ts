@@ -1,25 +1,27 @@
-// Checking an entry means reading its record, so a list of n elements would be read n times. Instead, a comparison
-// divides the records into groups, and reads only the groups whose stored and expected entries have different checksums.
+// Looking up each record's entries and each entry's record is slow, and would read a list of n elements n times. Instead,
+// a comparison scans both sides, and looks up only the groups of records whose stored and expected entries differ.
 import { hash } from 'node:crypto'
+import type { Value } from '../value.ts'
+
+/** An index entry's key, its record's key, and the entry's value. */
+export type ComparedEntry = readonly [entry: string, key: string, value: Value]
 
 const GROUPS = 2 ** 16
 /** An entry's group in two bytes, and its checksum in four. */
 const ITEM_BYTES = 6
 
-const digest = (text: string) => hash('sha256', text, 'buffer')
-const groupOf = (key: string) => digest(key).readUInt16LE()
+/** Returns the first bytes of a hash. A string is three times as fast as a buffer here. */
+const digest = (text: string, bytes: number) => hash('sha256', text, 'binary').slice(0, bytes)
 
-export function encodeChecksums(entries: readonly (readonly [entry: string, key: string])[]): Buffer {
-  const encoded = Buffer.alloc(ITEM_BYTES * entries.length)
-  for (const [position, [entry, key]] of entries.entries())
-    digest(entry + key).copy(encoded, encoded.writeUInt16LE(groupOf(key), ITEM_BYTES * position), 0, 4)
-  return encoded
+export function encodeChecksums(entries: readonly ComparedEntry[]): Buffer {
+  const items = entries.map(([entry, key, value]) => digest(key, 2) + digest(`${entry} ${typeof value} ${value}`, 4))
+  return Buffer.from(items.join(''), 'binary')
 }
 
 /** Whether a record's group is set in a bitmap from `GroupChecksums.differing`. */
 export function isInGroups(groups: Uint8Array, key: string): boolean {
   if (groups.length === 0) return false
-  const group = groupOf(key)
+  const group = Buffer.from(digest(key, 2), 'binary').readUInt16LE()
   return ((groups[group >> 3] ?? 0) & (1 << (group & 7))) !== 0
 }
 

@@ -194,16 +194,22 @@ export class Indexes {
 
   async #compare(name: string, definition: string, repairs: boolean) {
     const checksums = new GroupChecksums()
-    const pass = (action: string, groups: Buffer | undefined) =>
-      this.#repeat('comparing', { action, name, definition, repairs, groups }, checksums)
-    const { columns, count } = parseDefinition(definition)
-    const noGroups = columns.some(Array.isArray) ? Buffer.alloc(0) : undefined
-    const passes = [await pass('compareRecords', noGroups), await pass('compareEntries', noGroups)]
+    const request = { name, definition, onlyGroups: true }
+    const scan = (action: string) =>
+      this.#repeat('comparing', { ...request, action, groups: Buffer.alloc(0) }, checksums)
+    const pass = (action: string, groups?: Buffer) => this.#repeat('comparing', { ...request, action, repairs, groups })
+    // A record that exceeds a limit is a fault that no checksum shows.
+    const hasFaults = (await scan('compareRecords')).faults > 0
+    const stored = await scan('compareEntries')
     const { differing } = checksums
-    if (differing.some(Boolean)) passes.push(await pass('compareEntries', differing))
-    if (count !== undefined) passes.push(await pass('compareCounters', undefined))
+    const passes =
+      hasFaults || differing.some(Boolean)
+        ? [await pass('compareRecords', hasFaults ? undefined : differing), await pass('compareEntries', differing)]
+        : []
+    const entries = (passes[1] ?? stored).count
+    if (parseDefinition(definition).count !== undefined) passes.push(await pass('compareCounters'))
     return {
-      entries: passes[1]?.count ?? 0,
+      entries,
       faults: passes.reduce((sum, { faults }) => sum + faults, 0),
       repaired: passes.reduce((sum, { repaired }) => sum + repaired, 0),
       examples: passes.flatMap(({ examples }) => examples).slice(0, EXAMPLES_MAX),

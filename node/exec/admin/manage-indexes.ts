@@ -51,12 +51,15 @@ export function manageIndexes(layers: Layers, request: IndexRequest, context: Ch
     return { ...report(outcomeOf(step, request), [...writes]), needsSpace: repairs }
   }
   if (action !== 'compareRecords' && action !== 'compareEntries') return invalid('the action is unknown.')
-  const step = (action === 'compareRecords' ? compareRecords : compareEntries)(layers, index, after, limit, groups)
+  const step =
+    action === 'compareRecords'
+      ? compareRecords(layers, index, after, limit, request.onlyGroups ? groups : undefined)
+      : compareEntries(layers, index, after, limit, groups)
   return report(outcomeOf(step, request), repairs ? repairEntries(layers, index, step) : [])
 }
 
 function outcomeOf(step: Step, { repairs, groups }: IndexRequest): Partial<IndexReport> {
-  const checksums = groups && encodeChecksums(step.entries)
+  const checksums = groups?.length === 0 ? encodeChecksums(step.entries) : undefined
   const unrepaired = repairs ? step.differences.filter(({ write }) => write === undefined) : step.differences
   return {
     ...progressOf(step),

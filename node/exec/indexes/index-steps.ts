@@ -1,7 +1,7 @@
 // The steps that build, compare and remove an index. Each step sees one state and changes it atomically, and every
 // write between two steps maintains the index, so a step never has to consider concurrent transactions.
 import { type Value, valueBytes } from '../../../lang/index.ts'
-import { isInGroups } from '../../../lang/indexes/checksums.ts'
+import { type ComparedEntry, isInGroups } from '../../../lang/indexes/checksums.ts'
 import { recordPrefix } from '../../../lang/indexes/definition.ts'
 import { entriesIn, entryValue, type Index, matchEntry, recordKeyOf } from '../../../lang/indexes/entries.ts'
 import { FIRST_USER_KEY, lifecycleOf, maxKey } from '../../../lang/keys.ts'
@@ -32,14 +32,17 @@ export interface Step {
   readonly after: string | null
   readonly differences: readonly Difference[]
   /** The entries that the records need, or the stored entries that were examined. */
-  readonly entries: readonly (readonly [entry: string, key: string])[]
+  readonly entries: readonly ComparedEntry[]
 }
 
-/** Finds the entries that are missing for up to `limit` records. `after` is the last key of the previous step. */
-export function compareRecords(layers: Layers, index: Index, after: string, limit: number): Step {
+/**
+ * Finds the entries that are missing for up to `limit` records. `after` is the last key of the previous step. If `groups`
+ * is set, only the entries of the records in those checksum groups are read.
+ */
+export function compareRecords(layers: Layers, index: Index, after: string, limit: number, groups?: Uint8Array): Step {
   const differences: Difference[] = []
-  const expected: (readonly [entry: string, key: string])[] = []
-  const values = new Map<string, Value>()
+  const expected: ComparedEntry[] = []
+  const checked: ComparedEntry[] = []
   let count = 0
   let bytes = 0
   let last: string | null = null
@@ -51,11 +54,12 @@ export function compareRecords(layers: Layers, index: Index, after: string, limi
     const { entries, count: derived = 0, excess } = layers.indexes.deriverFor(key)?.(value) ?? {}
     if (excess !== undefined) differences.push({ key, problem: excess(undefined).message })
     const expectedValue = entryValue(index, key, value)
-    values.set(key, expectedValue)
+    const first = expected.length
     for (const [entry, entryIndex] of entries ?? []) {
-      if (entryIndex === index) expected.push([entry, key])
+      if (entryIndex === index) expected.push([entry, key, expectedValue])
       bytes += ENTRY_BYTES + Buffer.byteLength(entry) + (entryIndex === index ? valueBytes(expectedValue) : 0)
     }
+    if (groups === undefined || isInGroups(groups, key)) checked.push(...expected.slice(first))
     count += 1
     bytes += valueBytes(record.value) + ENTRY_BYTES * (derived - (entries?.size ?? 0))
     if (count < limit && bytes < STEP_BYTES && expected.length < STEP_ENTRIES) continue
@@ -63,18 +67,17 @@ export function compareRecords(layers: Layers, index: Index, after: string, limi
     break
   }
   const stored = readAll(
-    expected.map(([entry]) => entry),
+    checked.map(([entry]) => entry),
     (entry) => layers.replacedEntry(entry)?.value ?? null,
   )
   // Otherwise an SQL store would need a round trip for each duplicate.
-  const holders = (index.definition.isUnique ? expected : []).flatMap(([entry, key]) => {
+  const holders = (index.definition.isUnique ? checked : []).flatMap(([entry, key]) => {
     const holder = recordKeyOf(index, entry, stored.get(entry) ?? null) ?? key
     return holder === key ? [] : holder
   })
   readAll(holders, (holder) => void layers.get(holder))
-  for (const [entry, key] of expected) {
+  for (const [entry, key, value] of checked) {
     const found = stored.get(entry) ?? null
-    const value = values.get(key) ?? null
     if (found === value) continue
     const holder = index.definition.isUnique ? recordKeyOf(index, entry, found) : undefined
     if (holder !== undefined && matchEntry(index, holder, layers.get(holder)?.value ?? null, entry).isMatch) {
@@ -114,7 +117,9 @@ export function compareEntries(layers: Layers, index: Index, after: string, limi
     if (derived?.has(entry) === false)
       differences.push({ key, problem: 'the index has an outdated entry', write: [entry, null] })
   }
-  const examined = entries.slice(0, count).map(([entry], position) => [entry, keys[position] ?? ''] as const)
+  const examined = entries
+    .slice(0, count)
+    .map(([entry, value], position) => [entry, keys[position] ?? '', value] as const)
   const isDone = isLast && count === entries.length
   return {
     count,
