@@ -12,7 +12,7 @@ import { Random } from '../support/random.ts'
 import { rounds, SEED } from '../support/rounds.ts'
 
 const DECLARATIONS = `module app;
-key user("user", id: int): {mail: string, tags: [string], state: string, cents: int};
+key user("user", id: string): {mail: string, tags: [string], state: string, cents: int};
 index byTag of user(tags);
 unique index byMail of user(mail);
 index byState of user(state) count(state) sum(cents);`
@@ -29,13 +29,14 @@ function faultyRows(random: Random): Map<string, Value> {
     [MODULE_MARKER, true],
     [CATALOG_KEY, CATALOG],
   ])
-  const isFaulty = () => random.chance(0.02)
+  const faultRate = random.pick([0, 0.005, 0.03])
+  const isFaulty = () => random.chance(faultRate)
   for (let id = 0; id < 30; id += 1) {
     const key = `user/${id}`
     const draw = () =>
       new Map<string, Value>([
         ['mail', `m${isFaulty() ? 0 : id}`],
-        ['tags', random.chance(0.005) ? Array(limits.indexEntriesMax + 1).fill('x') : [`t${random.below(3)}`, 'all']],
+        ['tags', random.chance(0.02) ? Array(limits.indexEntriesMax + 1).fill('x') : [`t${random.below(3)}`, 'all']],
         ['state', random.pick(['new', 'paid'])],
         ['cents', BigInt(random.below(100))],
       ])
@@ -64,16 +65,15 @@ test.each(Array.from({ length: rounds(300, 20) }, (_, n) => SEED + n))('seed %i'
   }, {})
   for (const index of indexes) {
     const lookUp = async () => {
-      const reports = []
-      for (const action of ['compareRecords', 'compareEntries']) reports.push(await step(action, definitionOf(index)))
-      return { entries: reports[1]?.count, examples: reports.flatMap(({ examples }) => examples) }
+      const records = await step('compareRecords', definitionOf(index))
+      const stored = await step('compareEntries', definitionOf(index))
+      const counters = index.name === 'byState' ? await step('compareCounters', definitionOf(index)) : { faults: 0 }
+      return { entries: stored.count, faults: records.faults + stored.faults + counters.faults }
     }
     const expected = await lookUp()
-    const [found] = await client.verify([index], undefined, true)
-    // The counters are all missing, and are reported last.
-    const examples = found?.examples.filter(({ problem }) => !problem.includes('count'))
-    expect({ entries: found?.entries, examples }).toEqual({ ...expected, examples: expected.examples.slice(0, 10) })
-    await client.verify([index], index.name, true)
-    expect((await lookUp()).examples.filter(({ problem }) => /misses|outdated/.test(problem))).toEqual([])
+    expect(expected.entries).toBeGreaterThan(15)
+    expect(await client.verify([index], undefined, true)).toMatchObject([expected])
+    const [rebuilt] = await client.verify([index], index.name, true)
+    expect((await lookUp()).faults, 'the faults after a rebuild').toBe(rebuilt?.faults)
   }
 })

@@ -198,7 +198,7 @@ export class Indexes {
     const scan = (action: string) =>
       this.#repeat('comparing', { ...request, action, groups: Buffer.alloc(0) }, checksums)
     const pass = (action: string, groups?: Buffer) => this.#repeat('comparing', { ...request, action, repairs, groups })
-    // A record that exceeds a limit is a fault that no checksum shows.
+    // No checksum shows a record that exceeds a limit, nor a wrong value if the leader runs 0.9.0.
     const hasFaults = (await scan('compareRecords')).faults > 0
     const stored = await scan('compareEntries')
     const { differing } = checksums
