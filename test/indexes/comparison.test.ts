@@ -61,7 +61,7 @@ test.each(Array.from({ length: rounds(300, 20) }, (_, n) => SEED + n))('seed %i'
   const ignored = random.chance(0.3) && { onlyGroups: undefined }
   const client = new Indexes(async ({ action, definition, ...more }) => {
     const report = await step(action, definition, { ...more, ...ignored, limit: 1 + random.below(40) })
-    return { modules: [], report }
+    return { modules: [], leader: '', why: '', temporary: false, report }
   }, {})
   for (const index of indexes) {
     const lookUp = async () => {

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { ACCESS_KEY } from '../../access/index.ts'
 import { decodeEntry } from '../format/rows.ts'
 import { openDiskStore, Salvage, textOf } from '../index.ts'
-import { marks, merge, type PatchParts } from '../testing/conformance.ts'
+import { accepted, decree, marks, merge, type PatchParts } from '../testing/conformance.ts'
 import { damageEntry, destroyBlockWith, flipBitIn, sortedFilesIn } from '../testing/damage.ts'
 
 const keyAt = (n: number) => `key ${1_000 + n}`
@@ -63,6 +63,19 @@ it('names the range of a lost block, and never saves a version that the block ma
   expect(skipped).toEqual(expect.arrayContaining([keyAt(303), keyAt(304)]))
   expect(skipped.length).toBeLessThan(100)
   expect(warnings).toEqual([expect.stringMatching(/^Keys from "key 1[23]\d*" to "key 13\d*" may be missing\.$/)])
+})
+
+it('finds the accepted decree in the log if its block is lost', async () => {
+  const store = await openDiskStore(directory, { checkpointsOnClose: false })
+  // A large decree has a block of its own.
+  const entries = { latest: 'only accepted '.repeat(5_000) }
+  await store.measure(true)
+  await store.write([accepted(4, decree(4, { entries }))])
+  await store.measure(true)
+  await store.write([merge(4, { entries }), marks(4, 4)])
+  await store.close()
+  destroyBlockWith(directory, 'only accepted')
+  expect(await salvaged()).toMatchObject({ saved: { ...model, ...entries }, warnings: [] })
 })
 
 it('reports the tokens if they were in a lost range', async () => {

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { LogRecord, Decree as WireDecree } from '../../../proto/gen/decree/v1/record.ts'
 import { unshared } from '../../../proto/wire/encode.ts'
 import { isModuleKey } from '../../../proto/wire/entries-format.ts'
@@ -103,11 +104,11 @@ export class Salvage {
     let { config, marks } = state
     let isCopying = state.sync !== null
     const stored = this.#tables.accepted
-    let accepted =
-      mark && stored ? decodeAccepted(mark, decodeDecree(WireDecree.decode(stored), 'accepted decree')) : null
+    const isNeeded = mark !== undefined && mark.slot > marks.complete
+    const found = stored ? WireDecree.decode(stored) : isNeeded && this.#findInLog(mark)
+    let accepted = mark && found ? decodeAccepted(mark, decodeDecree(found, 'accepted decree')) : null
     this.#hadTokens = state.features.has('tokens')
-    if (accepted === null && (mark?.slot ?? 0) > marks.complete)
-      this.warnings.add(`An accepted decree is unreadable. ${OUTDATED}`)
+    if (accepted === null && isNeeded) this.warnings.add(`An accepted decree is unreadable. ${OUTDATED}`)
     const apply = ({ slot, decree }: ChosenDecree): void => {
       const patch = decodePatch(decree.body)
       for (const [key, entry] of patch.entries) this.#merge(key, { ...entry, slot })
@@ -135,6 +136,15 @@ export class Salvage {
     if ((config?.members.length ?? 0) > 1) this.warnings.add(`Other members may have newer data. ${OUTDATED}`)
     if (isCopying || marks.complete < marks.applied) this.warnings.add(`The node was catching up. ${INCONSISTENT}`)
     this.head.cluster = config?.cluster ?? ''
+  }
+
+  /** The log usually still has the accepted decree, before the position of the checkpoint. */
+  #findInLog({ slot, origin }: NonNullable<Checkpoint['accepted']>): WireDecree | undefined {
+    for (const record of this.#readLog(null))
+      for (const { write } of LogRecord.decode(record).writes)
+        if (write?.$case === 'accepted' && write.value.slot === slot && isDeepStrictEqual(write.value.origin, origin))
+          return write.value.decree
+    return undefined
   }
 
   /** Yields the log's records up to the first damaged one. Starts at the oldest segment if `start` is lost. */
