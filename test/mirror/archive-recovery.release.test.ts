@@ -266,6 +266,9 @@ test("the manual's query for moving records back omits a row whose key has a new
       .match(/\d{13}(?=})/g)
       ?.toSorted(),
   ).toEqual(['1700000000000', '1700000000002'])
+  await deploy('newer', `${entryOf('newer')} key other("newer-other"): int;`)
+  await mirrors.once('newer', '--keys', 'other')
+  expect(postgres.query(query), 'the rows of a key whose live records are unknown').toBe('')
 })
 
 test('an erasure is incomplete if the key is not copied, because Decree may still have matching records', async () => {
@@ -351,7 +354,66 @@ test('a changed default also needs consent if only an unfinished batch relies on
   await book('owed', 0, 3)
   await mirrors.interruptBatch('owed', 'entry', RULE)
   await deployFee(8)
-  expect(await mirrors.once('owed')).toMatchObject(failure('archived values of fee'))
+  expect((await mirrors.once('owed')).stderr).toMatch(/archived values of fee.*because a batch is unfinished/)
+  expect(await mirrors.once('owed', '--accept-changes'), 'before the migration').toMatchObject({ status: 5 })
+  site.postgres.query(
+    `UPDATE owed._archive_entry SET value = value || '{"fee": 7}'; UPDATE owed._archives SET doubt = NULL`,
+  )
+  expect(await mirrors.once('owed', '--accept-changes')).toMatchObject({ status: 0 })
+  expect(site.postgres.query('SELECT sum(fee) FROM owed.entry')).toBe('21')
+})
+
+test('a changed default needs consent even if the new value contains the old one', async () => {
+  const { db, mirrors, deploy } = site
+  const deployDefaults = (fees: string, unit: string) =>
+    deploy(
+      'lists',
+      `key entry("lists", id: int): {at: int, fees: [int] = ${fees}, lines: [{unit: string = "${unit}"}]};`,
+    )
+  await deployDefaults('[]', 'kg')
+  await db.put(key('lists', 1), { at: 1_700_000_000_000, lines: [{}, { unit: 'kg' }] })
+  await mirrors.once('lists', ...RULE)
+  await deployDefaults('[25]', 'g')
+  expect(await mirrors.once('lists')).toMatchObject(failure('archived values of fees, lines'))
+})
+
+test('a run without its archive leaves no schema, and a restore into an existing schema is rejected', async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('gone', `${entryOf('gone')} key other("gone-other"): int;`)
+  await book('gone', 0, 3)
+  await mirrors.once('gone', ...RULE)
+  const dump = postgres.dump('--schema', 'gone')
+  postgres.query('DROP SCHEMA gone CASCADE')
+  expect(await mirrors.once('gone', ...RULE)).toMatchObject(failure('lacks 3 records'))
+  postgres.query(dump)
+  expect(await mirrors.once('gone', ...RULE)).toMatchObject({ status: 0 })
+  postgres.query(`UPDATE gone._decree_mirror SET relations = '[]'`)
+  expect(await mirrors.once('gone', ...RULE)).toMatchObject(failure('is unknown to the mirror'))
+})
+
+test("a second schema stays incomplete without Decree's key, and can archive another key under a reused name", async () => {
+  const { db, postgres, mirrors, deploy } = site
+  await deploy('twice', entryOf('twice'))
+  await Promise.all([book('twice', 0, 3), book('twice-new', 0, 2)])
+  await mirrors.once('twice', ...RULE)
+  await deploy('twice', entryOf('twice', 'old') + entryOf('twice-new'))
+  expect(await mirrors.once('twice', '--schema', 'twice2', ...RULE)).toMatchObject({
+    status: 5,
+    stdout: expect.stringMatching(/^2 records archived/),
+  })
+  await db.delete('archive-progress/twice/entry')
+  expect((await mirrors.once('twice', '--schema', 'twice2')).stdout).toContain('this view lacks them')
+  expect(await mirrors.once('twice', '--schema', 'twice2', '--reload')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT count(*) FROM twice2.entry')).toBe('2')
+})
+
+test('--verify notices a file whose parts have another order than the deployed ones', async () => {
+  const { mirrors, deploy } = site
+  const path = join(mirrors.directory, 'stale.decree')
+  writeFileSync(path, 'module stale; key pay("stale", payer: string, payee: string): int;')
+  await deploy('stale', 'key pay("stale", payee: string, payer: string): int;')
+  await mirrors.once(path)
+  expect((await mirrors.once(path, '--verify')).stdout).toContain('the parts of pay in another order')
 })
 
 test('an erasure does not guess which archive a reused name means', async () => {

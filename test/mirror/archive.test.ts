@@ -162,12 +162,15 @@ test('an archive needs rights and consent for indexes, deploy guards it, and ano
     writeFileSync(tokenFile, secret)
     return mirrors.once(path, ...RULE, '--token-file', tokenFile, ...options)
   }
-  const tokenFor = async (...prefixes: string[]) =>
-    (await tokens.add({ name: `t${prefixes.length}`, read: prefixes, write: prefixes })).secret
-  const limited = await tokenFor('e/', 'archive-progress/')
+  const write = ['e/', 'archive-progress/']
+  const tokenFor = async (...read: string[]) =>
+    (await tokens.add({ name: `t${read.join('').length}`, read, write })).secret
+  const limited = await tokenFor('')
   expect(await archive(token)).toMatchObject(failure('the unique index audit.byCents would ignore archived records'))
   expect(await archive(limited)).toMatchObject(failure('other modules may have indexes'))
   expect(await archive(await tokenFor('e/'), '--accept-partial-indexes')).toMatchObject(failure('"archive-progress/"'))
+  const blind = await archive(await tokenFor(...write), '--accept-partial-indexes')
+  expect(blind, 'a token that cannot see owned keys').toMatchObject(failure('--read ""'))
   const done = await archive(limited, '--accept-partial-indexes')
   expect(done).toMatchObject({ status: 0, stdout: expect.stringContaining('1 record archived') })
 

@@ -171,18 +171,27 @@ export class ArchiveTable {
     const rows = `SELECT value FROM ${this.#tables.archive}
       UNION ALL SELECT value FROM _set_aside WHERE relation = ${this.#name} AND batch > 0
       UNION ALL SELECT (r ->> 'row')::jsonb -> 2 FROM _moving, json_array_elements(batch::json -> 'records') r WHERE relation = ${this.#name}`
+    const newValue = valueWithDefaults({ ...this.#relation, columns, isRetired: false })
     const lost: string[] = []
     for (const old of this.#relation.columns.filter(({ origin }) => origin?.startsWith('field '))) {
       const heir = columns.find(({ origin, isDeclared }) => isDeclared && origin === old.origin)
       const before = old.filtered ?? old.json
       const after = heir?.filtered ?? heir?.json ?? 'NULL::jsonb'
       if (after === before || !(heir || old.isDeclared || isRetired)) continue
-      const isLost = `_jsonb(${before}) IS NOT NULL AND (jsonb_strip_nulls(${before}) <@ (${after})) IS NOT TRUE`
+      const shown = `jsonb_strip_nulls(${before})`
+      // Containment finds the hidden fields. Showing the new value in the old way finds the changed defaults.
+      const isLost = `_jsonb(${before}) IS NOT NULL AND ((${shown} <@ (${after})) IS NOT TRUE
+        OR ${shown} IS DISTINCT FROM (SELECT ${shown} FROM (SELECT ${newValue} AS value) changed))`
       if ((await this.#run(`SELECT FROM (${rows}) rows WHERE ${isLost} LIMIT 1`)).length > 0) lost.push(old.name)
     }
-    const advice = 'after a rename or a change of a default, store the values in SQL first'
-    const text = `this version would hide or change the archived values of ${lost.join(', ')} in ${name} (${advice})`
-    return lost.length === 0 ? [] : [{ acceptance: 'changes', text }]
+    if (lost.length === 0) return []
+    const values = `the archived values of ${lost.join(', ')} in ${name}`
+    // Only an accepted run can finish a pending batch, and SQL cannot migrate the archive before that.
+    const isPending = (await this.#run(`SELECT FROM _moving WHERE relation = ${this.#name}`)).length > 0
+    if (isPending) await this.addDoubt(`${values} may need a migration in SQL`)
+    const when = isPending ? 'after accepting this, because a batch is unfinished' : 'first'
+    const advice = `after a rename or a change of a default, store the values in SQL ${when}`
+    return [{ acceptance: 'changes', text: `this version would hide or change ${values} (${advice})` }]
   }
 
   /** Gives the parts of all rows the `names` that the view has shown them under. The rows must have been counted. */

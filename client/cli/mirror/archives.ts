@@ -21,6 +21,8 @@ import { GIVEN_KEYS, tableName, tablesOf } from './statements.ts'
 import type { Target } from './target.ts'
 import { type Batch, type Count, findFaults, judge, NO_TOTALS, newRecords, successorOf } from './verdict.ts'
 
+const LACKS_THEM = ', so this view lacks them (if they have been moved back, run --reload)'
+
 interface Options {
   readonly rules: readonly Rule[]
   /** By key, the reasons against the rules that this version of the module does not allow. */
@@ -313,11 +315,14 @@ export class Archives {
     ])
     for (const { relation, foreign } of this.#sides)
       if (foreign?.records && !relation.isRetired)
-        notices.push([relation.name, `${describeForeign(foreign, relation)}, so this view lacks them`])
+        notices.push([relation.name, describeForeign(foreign, relation) + LACKS_THEM])
     for (const archive of this.#unknown) notices.push([archive.name, describeUnknown(archive)])
     const text = JSON.stringify(notices)
     if (text === this.#notices) return
-    await this.#target.query('DELETE FROM _notices')
+    // Another schema's archive keeps its records if Decree's key is deleted, so only a reload removes that notice.
+    const unknown = this.#sides.flatMap(({ relation, foreign }) => (foreign || relation.isRetired ? [] : relation.name))
+    const isKept = `relation = ANY($1) AND problem LIKE '%${LACKS_THEM}'`
+    await this.#target.query(`DELETE FROM _notices WHERE NOT (${isKept})`, [unknown])
     await this.#target.query('INSERT INTO _notices SELECT r ->> 0, r ->> 1 FROM jsonb_array_elements($1) r', [text])
     this.#notices = text
   }

@@ -1,5 +1,5 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
-import { type ArchiveRecord, hasSameLayout } from '../../admin/modules/archives.ts'
+import { type ArchiveRecord, covers, hasSameLayout } from '../../admin/modules/archives.ts'
 import { claimArchives } from './archive-sides.ts'
 import { ArchiveTable } from './archive-table.ts'
 import { describeReordering, inheritFromRaw, inheritOldKeys, inheritPartNames, isReordering } from './inherit.ts'
@@ -96,7 +96,10 @@ export class Layout {
         throw new Refusal(`${name} is not a declared and selected key; correct --archive or --keys`)
     const taken = new Set([...layout.#existing.keys(), ...stored.map(({ name }) => name)])
     const matches = matchRelations(stored, keys)
-    const archiveNames = new Set(stored.flatMap(({ isArchived, key }) => (isArchived ? key.name : [])))
+    const namesakes = archives.filter(({ module }) => module === identity.module)
+    const archiveNames = new Set(
+      [...namesakes, ...stored.flatMap((each) => (each.isArchived ? each.key : []))].map(({ name }) => name),
+    )
     layout.ignored.push(...keys.filter(({ name }) => !isSelected(name)))
     for (const declared of keys.filter(({ name }) => isSelected(name))) {
       const old = matches.get(declared)
@@ -110,7 +113,9 @@ export class Layout {
       if (old !== undefined && old.declared !== declared.name)
         log(`the view of ${declared.name} is called ${old.name}, like its archive`)
       const name = old?.name ?? layout.#chooseName(declared, taken)
-      const ownName = () => (namesake ? claimName(name, archiveNames) : declared.name)
+      // Another schema may have archived another key under this name.
+      const isTaken = namesakes.some((each) => each.name === declared.name && !covers(each, identity.module, declared))
+      const ownName = () => (namesake || isTaken ? claimName(name, archiveNames) : declared.name)
       const key = { ...storedKeyOf(declared), name: old?.isArchived ? old.key.name : ownName() }
       await layout.#adopt({ name, declared: declared.name, key, isArchived }, declared, old)
     }

@@ -1,6 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { quoted } from '../../../lang/tools/visible.ts'
 import { sqlStateOf } from '../../../node/postgres/failures.ts'
+import type { ArchiveRecord } from '../../admin/modules/archives.ts'
 import { countText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
@@ -165,6 +166,9 @@ async function claimAndFollow(
   }
   if (format > 0) await history.load(reload !== undefined, reporter.progress)
   await prepareSchema(target, name, format)
+  // A schema that has lost its archive must stay absent, so that its dump can be restored.
+  const isOwn = ({ module, copy }: ArchiveRecord) => module === name && copy === target.schema
+  if (format > 0 || !(await source.readArchives()).archives.some(isOwn)) await target.commitDurably()
   if (reload !== undefined) await requestReload(target, reload === 'rebuild')
   if (keys !== undefined) await target.query('UPDATE _decree_mirror SET keys = $1', [keys])
   return followVersions(source, target, history, options, reporter, run)

@@ -2,7 +2,7 @@
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
 import { CONVERSIONS, identifier, literal, type Relation } from './relations.ts'
-import { STRAY, tablesOf } from './statements.ts'
+import { STRAY, tableName, tablesOf } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 
 export const FORMAT = 3
@@ -57,7 +57,7 @@ export async function enterSchema(target: Target, module: string): Promise<numbe
   return stored.format
 }
 
-/** Creates or upgrades a schema that has the given format. The caller must hold its lock. */
+/** Creates or upgrades a schema that has the given format. The caller must hold its lock, and commit durably. */
 export async function prepareSchema(target: Target, module: string, format: number): Promise<void> {
   if (format === 0) await createFormat1(target, module)
   const upgrades = [...(format < 2 ? toFormat2(target.schema) : []), ...(format < 3 ? TO_FORMAT_3 : [])]
@@ -67,7 +67,6 @@ export async function prepareSchema(target: Target, module: string, format: numb
   if (format < 2) for (const table of PRIVATE_TABLES) await restrict(target, table)
   // A commit that was interrupted while it waited for a standby is visible, but a failover can still lose it.
   await target.query('UPDATE _moving SET batch = batch')
-  await target.commitDurably()
 }
 
 async function createFormat1(target: Target, module: string): Promise<void> {
@@ -147,11 +146,17 @@ export async function readSchema(target: Target) {
       AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = to_regclass(name) AND indisprimary)`,
     [named.flatMap((relation) => Object.values(tablesOf(relation)))],
   )
-  if (unkeyed !== undefined) {
-    const advice = 'if a restore has failed, rename the schema, and restore the dump again'
-    throw invalid(
-      `the table ${unkeyed.name} of ${target.subject} has no primary key, so its rows may be wrong; ${advice}`,
-    )
+  // A restore into an existing schema keeps that schema's list of relations.
+  const [unknown] = await target.query<{ name: string }>(
+    `SELECT relname AS name FROM pg_class c JOIN pg_trigger ON tgrelid = c.oid WHERE tgname = 'written'
+      AND pg_table_is_visible(c.oid) AND relname ~ '^_typed_' AND relname <> ALL($1)`,
+    [named.map(({ name }) => tableName('typed', name))],
+  )
+  const table = unkeyed ?? unknown
+  if (table !== undefined) {
+    const fault = unkeyed ? 'has no primary key' : 'is unknown to the mirror'
+    const advice = 'if a restore has failed, stop the mirror, rename the schema, and restore the dump again'
+    throw invalid(`the table ${table.name} of ${target.subject} ${fault}, so its rows may be wrong; ${advice}`)
   }
   return { identity: { id, module, oid: row?.oid ?? 0 }, relations: named, selected: keys }
 }
@@ -196,5 +201,5 @@ export async function readStatus(target: Target): Promise<Status> {
 /** Makes the mirror that has the lock, or the next one, copy all records again. `rebuild` includes the archives' columns. */
 export async function requestReload(target: Target, rebuild: boolean): Promise<void> {
   await target.query('UPDATE _decree_mirror SET rebuild = rebuild OR $1', [rebuild], WHOLE_TABLE_MS_MAX)
-  await target.query(`UPDATE _status SET position = '0'`, [], WHOLE_TABLE_MS_MAX)
+  await target.query(`UPDATE _status SET position = '0'; DELETE FROM _notices`, [], WHOLE_TABLE_MS_MAX)
 }

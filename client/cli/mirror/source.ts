@@ -81,7 +81,10 @@ export class Source {
     if (text === this.module.text && text !== '') return
     const model = convertLanguageErrors(() => dataModelOf(text))
     if (model === undefined) throw invalid(`${module} is not a module`)
-    if (model.keys.size === 0) throw invalid(`${module} declares no keys, so there is nothing to copy`)
+    if (model.keys.size === 0)
+      throw invalid(
+        `${module} declares no keys, so there is nothing to copy; to reach an archive, declare its key again`,
+      )
     if (![model.name, ''].includes(this.module.name))
       throw invalid(`${module} no longer contains the module ${this.module.name}`)
     this.module = { text, name: model.name, keys: [...model.keys.values()], indexes: [...model.indexes.values()] }

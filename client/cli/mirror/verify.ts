@@ -9,7 +9,7 @@ import { ArchiveTable } from './archive-table.ts'
 import { compareRecords, Findings } from './compare.ts'
 import { History } from './history.ts'
 import { type Acceptance, adviseOptions } from './refusal.ts'
-import { columnsOf, hasSameKeys, type Relation } from './relations.ts'
+import { columnsOf, exchangesParts, hasSameKeys, type Relation } from './relations.ts'
 import { enterSchema, FORMAT, readSchema, readStatus } from './schema.ts'
 import type { Source } from './source.ts'
 import { ALL_KEYS, fillingOf, surplusRows, wrongRows } from './statements.ts'
@@ -30,6 +30,11 @@ export async function verify(source: Source, target: Target, progress: Progress)
     if (!relations.some((each) => !each.isRetired && each.declared === key.name && hasVersion(each, key))) {
       findings.add(`the copy does not have this version of the key ${key.name}`)
       findings.advice = 'Run the mirror with this version of the module'
+    }
+  for (const key of await source.readDeployedKeys())
+    if (relations.some((each) => !each.isRetired && exchangesParts(key, each.key))) {
+      findings.add(`the deployed module has the parts of ${key.name} in another order`)
+      findings.advice = "Update the module's file, and run the mirror"
     }
   const acceptances: Acceptance[] = []
   const damaged = new Set<string>()
