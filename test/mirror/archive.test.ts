@@ -48,7 +48,7 @@ test('old records move with all their fields, and those that the archive cannot 
   await db.run(`put key("moves", 0) {cents: 1, at: ${OLD}, note: "undeclared"}; put key("moves", -1) {cents: 1, at: now()};
     put key("moves", 1) {cents: 1, at: ${OLD}} ttl 1h; put "owned" 1 ttl key("moves", 2);
     put key("moves", -2) {cents: 1, at: 0}; put key("moves", -3) {cents: 1, at: ${Math.floor(Date.now() / 1_000)}};`)
-  expect((await mirrors.onceHere('moves', ...RULE.with(-1, '0s'))).stderr).toContain('--older-than takes a time')
+  expect((await mirrors.once('moves', ...RULE.with(-1, '0s'))).stderr).toContain('--older-than takes a time')
   const dryRun = await mirrors.once('moves', ...RULE, '--dry-run')
   expect(dryRun.stdout).toMatch(/^1,098 records of entry from before \S+ would be archived; 4 others cannot/)
   expect(await countLive('moves')).toBe(1_103)
