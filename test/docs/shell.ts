@@ -31,7 +31,7 @@ const RUN_ELSEWHERE = [
   /^npm run client .*\bdoctor\b/,
   // `top` runs until it is interrupted. client/cli/top/top.merge.test.ts covers it.
   /^npm run client .*\btop$/,
-  /^npm run (sim|life|explore) -- --mutants\b/,
+  /^npm run (sim|life|storage|explore) -- --mutants\b/,
   // Skipped because membership changes need a fourth node. test/cluster/members.timing.release.test.ts covers them.
   /^npm run client .*\bmember (add|remove|replace)\b/,
   // Skipped because adding a token would turn on access control and lock the remaining examples out of the shared
