@@ -129,8 +129,7 @@ function archiveOptionsOf(given: Options): ArchiveOptions {
     }
     const age = ownValue('--older-than', olderThan)
     const ageMs = /^\d{1,5}s$/.test(age) ? 1_000 * Number.parseInt(age, 10) : parseValidity(age)
-    if (!ageMs)
-      throw new UsageError(`--older-than takes a time such as 5m, 12h or 90d, not ${quoted(age)}.`)
+    if (!ageMs) throw new UsageError(`--older-than takes a time such as 5m, 12h or 90d, not ${quoted(age)}.`)
     return { key, by: ownValue('--by', by), ageMs }
   })
   return { rules, acceptsPartialIndexes: acceptPartialIndexes }
