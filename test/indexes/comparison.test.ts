@@ -5,7 +5,7 @@ import { compileModule, limits, type Value } from '../../lang/index.ts'
 import { CATALOG_KEY, Catalog } from '../../lang/indexes/catalog.ts'
 import { definitionOf } from '../../lang/indexes/definition.ts'
 import { entriesIn, entryValue } from '../../lang/indexes/entries.ts'
-import { administer, COMMITTED, step, useDeclarations } from '../../node/exec/testing/indexed-leader.ts'
+import { administer, COMMITTED, leader, step, useDeclarations } from '../../node/exec/testing/indexed-leader.ts'
 import { encodePatch } from '../../node/store/index.ts'
 import { MODULE_MARKER } from '../../proto/wire/features.ts'
 import { Random } from '../support/random.ts'
@@ -57,9 +57,12 @@ test.each(Array.from({ length: rounds(300, 20) }, (_, n) => SEED + n))('seed %i'
   const patch = encodePatch({ revision: 1, timeMs: 1, entries, sessions: new Map() })
   const chunk = { backup: 'one', entries: entries.size, from: 0, patch }
   expect(await administer({ type: 'restore', chunk })).toMatchObject(COMMITTED)
+  if (random.chance(0.5)) await leader.checkpoint()
+  let lookups = 0
   // A leader of 0.9.0 ignores `onlyGroups`.
   const ignored = random.chance(0.3) && { onlyGroups: undefined }
   const client = new Indexes(async ({ action, definition, ...more }) => {
+    if (more.groups?.length) lookups += 1
     const report = await step(action, definition, { ...more, ...ignored, limit: 1 + random.below(40) })
     return { modules: [], leader: '', why: '', temporary: false, report }
   }, {})
@@ -68,11 +71,14 @@ test.each(Array.from({ length: rounds(300, 20) }, (_, n) => SEED + n))('seed %i'
       const records = await step('compareRecords', definitionOf(index))
       const stored = await step('compareEntries', definitionOf(index))
       const counters = index.name === 'byState' ? await step('compareCounters', definitionOf(index)) : { faults: 0 }
-      return { entries: stored.count, faults: records.faults + stored.faults + counters.faults }
+      const differences = records.faults + stored.faults
+      return { entries: stored.count, faults: differences + counters.faults, differences }
     }
-    const expected = await lookUp()
+    const { differences, ...expected } = await lookUp()
     expect(expected.entries).toBeGreaterThan(15)
+    lookups = 0
     expect(await client.verify([index], undefined, true)).toMatchObject([expected])
+    expect(lookups > 0, 'whether anything was looked up').toBe(differences > 0)
     const [rebuilt] = await client.verify([index], index.name, true)
     expect((await lookUp()).faults, 'the faults after a rebuild').toBe(rebuilt?.faults)
   }

@@ -134,7 +134,7 @@ export function scanEntries(layers: Layers, prefix: string, from: string, limit:
   const entries: (readonly [entry: string, value: Value])[] = []
   let bytes = 0
   try {
-    for (const [entry, { value }] of layers.scan(prefix, prefix + from)) {
+    for (const [entry, { value }] of layers.scanWhole(prefix, prefix + from)) {
       bytes += ENTRY_BYTES + Buffer.byteLength(entry)
       if (entries.push([entry, value]) >= limit || bytes >= STEP_BYTES) return { entries, isLast: false }
     }

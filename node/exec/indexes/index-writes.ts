@@ -57,7 +57,7 @@ export class IndexWrites {
   }
 }
 
-export function readStored(layers: Layers, keys: readonly string[]): ReadonlyMap<string, Stored> {
+function readStored(layers: Layers, keys: readonly string[]): ReadonlyMap<string, Stored> {
   return readAll(keys, (key) => orLost(() => layers.get(key)?.value ?? null))
 }
 

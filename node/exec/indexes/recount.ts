@@ -13,7 +13,6 @@ import { type Index, recordKeyOf } from '../../../lang/indexes/entries.ts'
 import { successorKey } from '../../shared/sorted-keys.ts'
 import type { Layers } from '../pending/layers.ts'
 import { type Difference, type Step, scanEntries } from './index-steps.ts'
-import { readStored } from './index-writes.ts'
 
 /** Where a step begins. The client receives it as text, and returns it with the next request. */
 interface Cursor {
@@ -50,7 +49,7 @@ export function compareCounters(
     saved ? successorKey(first + saved.position) : first,
     limit,
   )
-  const found = addUp(layers, index, entries, new Map(saved && [[first, { ...saved, entry: saved.position }]]))
+  const found = addUp(index, entries, new Map(saved && [[first, { ...saved, entry: saved.position }]]))
   // Either scan may have stopped at its limit. The step ends at the earlier of these two groups.
   const unfinished = isLast ? undefined : [...found.keys()].at(-1)
   const lastListed = isContinued ? first : listed.isLast ? undefined : [...counters.keys()].at(-1)
@@ -94,17 +93,10 @@ export function compareCounters(
 /** The totals of a group so far, and its last entry. */
 type Subtotals = Totals & { readonly entry: string; readonly isLost?: boolean }
 
-function addUp(
-  layers: Layers,
-  index: Index,
-  entries: readonly (readonly [string, Value])[],
-  groups: Map<string, Subtotals>,
-) {
-  // A scan does not read the values of entries.
-  const addends = readStored(layers, index.definition.sum === undefined ? [] : entries.map(([entry]) => entry))
+function addUp(index: Index, entries: readonly (readonly [string, Value])[], groups: Map<string, Subtotals>) {
   for (const [entry, value] of entries) {
     const group = groupOf(index, entry)
-    const addend = addends.get(entry) ?? value ?? LOST
+    const addend = value ?? LOST
     const { count, sum, isLost = false } = groups.get(group) ?? { ...NO_TOTALS, entry }
     groups.set(group, { count: count + 1, sum: sum + addendOf(addend), entry, isLost: isLost || addend === LOST })
   }

@@ -402,18 +402,25 @@ export class Layers implements ProgramView {
 
   /**
    * Lazily yields the current entry of each key in the range, in key order or in reverse. Deleted keys are skipped. No
-   * layer may change during the iteration. An entry of a non-unique index may lack its revision and version.
+   * layer may change during the iteration. An entry of a non-unique index may lack its value, revision and version.
    */
   scan(...[prefix, from, end = '', isReverse = false]: ScanRange): Iterable<Keyed<PatchEntry>> {
     this.#hasReadUnchosen = true
     const first = prefix === '' && from === '' ? FIRST_USER_KEY : from
-    return scanLive(this.#gaps, [prefix, first, end, isReverse], (range) => this.#scan(range))
+    return scanLive(this.#gaps, [prefix, first, end, isReverse], (range) => this.#scan(range, true))
   }
 
-  #scan(range: ScanRange): Iterable<Keyed<PatchEntry | undefined>> {
+  /** Like `scan`, but reads the entries of indexes too. */
+  scanWhole(prefix: string, from: string): Iterable<Keyed<PatchEntry>> {
+    this.#hasReadUnchosen = true
+    return scanLive(this.#gaps, [prefix, from, '', false], (range) => this.#scan(range, false))
+  }
+
+  #scan(range: ScanRange, skipsEntries: boolean): Iterable<Keyed<PatchEntry | undefined>> {
     const scans = this.fromTop.filter(({ entries }) => entries.size > 0).map((layer) => layer.scan(...range))
     const [prefix, from, to, isReverse] = range
-    const index = isIndexEntry(prefix) ? this.indexes.all.find((each) => prefix.startsWith(each.prefix)) : undefined
+    const index =
+      skipsEntries && isIndexEntry(prefix) ? this.indexes.all.find((each) => prefix.startsWith(each.prefix)) : undefined
     // A non-unique index has all its information in the keys. But a lost entry may have missed its deletion.
     const isKeyEnough = (key: string): boolean =>
       index?.definition.isUnique === false && this.view.isLost?.(key) === false

@@ -35,6 +35,8 @@ export interface TestLeader {
    * confirmation.
    */
   decree(inFlight?: () => void): Promise<void>
+  /** Moves the store's rows from memory to its tables. */
+  checkpoint(): Promise<unknown>
   /** Finishes the parser's next job. */
   parse(): void
   /** Ends this turn of the event loop. */
@@ -103,6 +105,7 @@ export async function createTestLeader(options: Partial<ExecutorOptions> = {}): 
         executor.confirmed(slot)
       }
     },
+    checkpoint: () => store.measure(true),
     parse() {
       const job = jobs.shift()
       if (job === undefined) throw new Error('nothing is being parsed')
