@@ -105,7 +105,7 @@ export class Salvage {
     let isCopying = state.sync !== null
     const stored = this.#tables.accepted
     const isNeeded = mark !== undefined && mark.slot > marks.complete
-    const found = stored ? WireDecree.decode(stored) : isNeeded && this.#findInLog(mark)
+    const found = stored ? WireDecree.decode(stored) : isNeeded && this.#findInLog(mark, log)
     let accepted = mark && found ? decodeAccepted(mark, decodeDecree(found, 'accepted decree')) : null
     this.#hadTokens = state.features.has('tokens')
     if (accepted === null && isNeeded) this.warnings.add(`An accepted decree is unreadable. ${OUTDATED}`)
@@ -139,8 +139,10 @@ export class Salvage {
   }
 
   /** The log usually still has the accepted decree, before the position of the checkpoint. */
-  #findInLog({ slot, origin }: NonNullable<Checkpoint['accepted']>): WireDecree | undefined {
-    for (const record of this.#readLog(null))
+  #findInLog({ slot, origin }: NonNullable<Checkpoint['accepted']>, log: StoreLog | null): WireDecree | undefined {
+    const beginning = log && { ...log, position: { ...log.position, segment: 0 } }
+    // Damage before the checkpoint is harmless otherwise, so it needs no warning.
+    for (const record of this.#readLog(beginning, new Set()))
       for (const { write } of LogRecord.decode(record).writes)
         if (write?.$case === 'accepted' && write.value.slot === slot && isDeepStrictEqual(write.value.origin, origin))
           return write.value.decree
@@ -148,7 +150,7 @@ export class Salvage {
   }
 
   /** Yields the log's records up to the first damaged one. Starts at the oldest segment if `start` is lost. */
-  *#readLog(start: StoreLog | null): Iterable<Uint8Array> {
+  *#readLog(start: StoreLog | null, warnings = this.warnings): Iterable<Uint8Array> {
     try {
       const files = new DirectorySegmentFiles(this.#directory, () => undefined)
       const read = files.read.bind(files)
@@ -156,7 +158,7 @@ export class Salvage {
       const storeId = start?.storeId ?? decodeHead(read(segment))?.storeId ?? NOTHING
       let position = start?.position
       if (position === undefined || position.segment < segment) {
-        if (start !== null) this.warnings.add(`The beginning of the write-ahead log is missing. ${INCONSISTENT}`)
+        if (start !== null) warnings.add(`The beginning of the write-ahead log is missing. ${INCONSISTENT}`)
         const first = new Framing(storeId, segment).decode(read(segment), HEAD_BYTES)
         position = { segment, offset: HEAD_BYTES, sequence: (first?.frame.sequence ?? 1) - 1 }
       }
@@ -164,7 +166,7 @@ export class Salvage {
       files.read = (number) => {
         const bytes = read(number)
         if (bytes.length >= (decodeHead(bytes)?.bytes ?? Number.POSITIVE_INFINITY)) return bytes
-        this.warnings.add(`Segment ${number} of the write-ahead log is damaged. ${OUTDATED}`)
+        warnings.add(`Segment ${number} of the write-ahead log is damaged. ${OUTDATED}`)
         return Buffer.concat([
           encodeHead({ format: LOG_FORMAT, storeId, segment: number, bytes: 0 }),
           bytes.subarray(HEAD_BYTES),
@@ -174,7 +176,7 @@ export class Salvage {
     } catch (thrown) {
       const error = unreadable('the write-ahead log', thrown)
       if (error.code === 'newer_format') throw error
-      this.warnings.add(`${error.message} ${OUTDATED}`)
+      warnings.add(`${error.message} ${OUTDATED}`)
     }
   }
 
