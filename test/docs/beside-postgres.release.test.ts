@@ -51,6 +51,7 @@ test('the page on archives moves a record, which the view still shows, and moves
   expect(await follow('docs/archive.md', state)).toEqual([
     expect.stringMatching(/^250\nentry\|1\|90 days/),
     'UPDATE 1',
+    '',
     '{"at": 1767225600000, "cents": 250, "amount": 250}|0|250',
   ])
 })

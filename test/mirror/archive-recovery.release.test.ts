@@ -115,6 +115,46 @@ test('an archive passes to another layout only with consent, and finds its recor
   expect(postgres.query('SELECT count(*), (SELECT count(*) FROM names.entry) FROM names._archive_entry')).toBe('8|0')
 })
 
+test('archived rows with a removed part are reported until they are migrated', async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('fewer', entryOf('fewer'))
+  await book('fewer', 0, 2)
+  await mirrors.once('fewer', ...RULE)
+  await deploy('fewer', 'key entry("fewer-new", id: int): {at: int, key: string?, cur: string = "USD"};')
+  expect((await mirrors.once('fewer', '--accept-layout')).stdout).toContain('except for 2 records')
+  postgres.query(`UPDATE fewer._archive_entry SET parts = parts - 'cur', value = value || (parts - 'id')`)
+  expect(await mirrors.once('fewer', '--accept-changes')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT DISTINCT cur FROM fewer.entry')).toBe('EUR')
+})
+
+test('rows that a restored copy gives to the archive are in doubt if a field was renamed since', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('late', entryOf('late'))
+  await mirrors.once('late', ...RULE)
+  await db.put(key('late', 'EUR', 1), { at: 1_700_000_000_000, key: 'kept' })
+  await mirrors.once('late')
+  const dump = postgres.dump('--schema', 'late')
+  await mirrors.once('late', ...RULE)
+  await deploy('late', entryOf('late').replace('key: string?', 'name: string?'))
+  postgres.query(`DROP SCHEMA late CASCADE; ${dump}`)
+  const { status, stdout } = await mirrors.once('late', ...RULE, '--accept-loss')
+  expect([status, stdout]).toEqual([5, expect.stringContaining('archived values of key')])
+})
+
+test("the manual's query for _set_aside finds the rows that the view lacks, and --verify a removed key", async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('spare', `${entryOf('spare')} key other("spare-other"): int;`)
+  await book('spare', 0, 3)
+  await mirrors.once('spare', ...RULE)
+  postgres.query(`DELETE FROM spare._archive_entry WHERE parts ->> 'id' = '1'`)
+  await mirrors.once('spare', '--accept-loss')
+  const page = readFileSync(new URL('../../docs/archive.md', import.meta.url), 'utf8')
+  const query = /SELECT DISTINCT ON [^;]*/.exec(page)![0].replaceAll('ledger.', 'spare.')
+  expect(JSON.parse(postgres.query(query))).toEqual([key('spare', 'EUR', 1), { at: 1_700_000_000_001 }])
+  await deploy('spare', entryOf('spare'))
+  expect((await mirrors.once('spare', '--verify')).stdout).toContain('the view other shows a key')
+})
+
 test('a record that is archived under two layouts is reported until one row is erased', async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('twins', 'key entry("twins", id: int): {at: int};')

@@ -197,7 +197,7 @@ export class Archives {
       throw new Refusal(`${texts}; the copy is unchanged. ${advice}`)
     if (!isReplaced && accepted.includes('loss') && !faults.some(({ acceptance }) => acceptance === 'loss'))
       throw new Refusal(
-        'no archive has a loss to accept, so omit --accept-loss; if a reload has moved rows to _set_aside, import them as in "Move records back" in docs/archive.md',
+        'no archive has a loss to accept, so omit --accept-loss; if a reload has moved rows to _set_aside, import them as in "When the mirror stops" in docs/archive.md',
       )
     if (faults.length > 0) this.#options.log(`accepting that ${texts}`)
     return inspections
@@ -271,7 +271,10 @@ export class Archives {
     if (salvages) await copies.archive(`${timeOf(rule)} < ${before}`, basis.batch)
     const saved = salvages ? { ...(await table.count(basis)), outside: count.outside } : count
     const doubts = isAhead ? losses : findFaults(relation.name, sides, { ...saved, changed: 0 })
-    for (const { text } of doubts) await table.addDoubt(text)
+    // The restored copy's rows may be older than a migration.
+    const previous = salvages && this.#layout.previous.get(relation.name)
+    const unmigrated = previous ? await new ArchiveTable(this.#target, previous).findLostValues(relation.columns) : []
+    for (const { text } of [...doubts, ...unmigrated]) await table.addDoubt(text)
     if (doubts.length > 0) await table.acceptLoss(basis, saved)
     if (isReplaced || doubts.length > 0) await copies.keepLiveRows(doubts.length > 0, arriving)
     // A restored schema may have the last copies under an earlier declaration, whose rows are about to be removed.

@@ -60,6 +60,8 @@ export class Layout {
   readonly changes: Fault[] = []
   /** By relation, the new names for the parts of its stored rows. */
   readonly formerParts = new Map<string, ReadonlyMap<string, string>>()
+  /** By name, the relations as the schema has stored them. */
+  readonly previous = new Map<string, Relation>()
   readonly identity: Identity
   /** Whether the views show this version of the module. */
   isComplete = false
@@ -190,6 +192,7 @@ export class Layout {
   async #adopt(relation: Omit<Relation, 'columns'>, declared: DeclaredKey, old: Relation | undefined) {
     const { name } = relation
     this.names.set(declared.name, name)
+    if (old) this.previous.set(name, old)
     const columns = columnsOf(declared, old?.columns ?? [])
     if (old && this.#has('archive', old))
       this.changes.push(...(await new ArchiveTable(this.#target, old).findLostValues(columns)))

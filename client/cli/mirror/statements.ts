@@ -9,7 +9,9 @@ const INDEX_COLUMNS_MAX = 32
 const REUSED = 'another record has the key or the parts of an archived one'
 const SET_ASIDE = '_set_aside has rows without a batch, which may belong in the archive'
 
-const RETIRED = 'the view lacks the archived records, because their key is no longer declared or selected'
+const RETIRED =
+  'the view lacks the archived records, because their key is no longer declared or selected; to continue the archive under a new key, give that key the old name before archiving it'
+const OLD_PART = 'the archived row has a part that is no longer declared'
 /** The problem of a record that is in the copy. Any other problem in `_unstorable` concerns an undeclared key. */
 export const REPLACED = 'PostgreSQL cannot store U+0000, so it was replaced with U+FFFD'
 export const STRAY = 'a key does not match its declaration; the table _unstorable names it'
@@ -82,6 +84,8 @@ export function projectionOf(relation: Relation, filter: KeyFilter = ALL_KEYS): 
   const misfits = relation.columns.flatMap(({ name, fits }) =>
     fits ? `WHEN (${fits}) IS NOT TRUE THEN ${literal(`${name} does not have its declared type`)}` : [],
   )
+  const parts = relation.key.parts.flatMap((part) => (typeof part === 'string' ? [] : literal(part.name)))
+  if (relation.hasOldKeys) misfits.push(`WHEN parts - ARRAY[${parts.join()}]::text[] <> '{}' THEN ${literal(OLD_PART)}`)
   const columns = [
     'key AS _key',
     `CASE WHEN is_reused THEN ${literal(REUSED)} ${misfits.join(' ')} END AS _problem`,

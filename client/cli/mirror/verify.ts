@@ -31,6 +31,11 @@ export async function verify(source: Source, target: Target, progress: Progress)
       findings.add(`the copy does not have this version of the key ${key.name}`)
       findings.advice = 'Run the mirror with this version of the module'
     }
+  for (const { name, declared, isRetired } of relations)
+    if (!isRetired && !source.module.keys.some((key) => key.name === declared)) {
+      findings.add(`the view ${name} shows a key that the module does not declare`)
+      findings.advice = 'Run the mirror with this version of the module'
+    }
   for (const key of await source.readDeployedKeys())
     if (relations.some((each) => !each.isRetired && exchangesParts(key, each.key))) {
       findings.add(`the deployed module has the parts of ${key.name} in another order`)
