@@ -129,15 +129,15 @@ test('archived rows with a removed part are reported until they are migrated', a
 
 test('rows that a restored copy gives to the archive are in doubt if a field was renamed since', async () => {
   const { postgres, db, mirrors, deploy } = site
-  await deploy('late', entryOf('late'))
-  await mirrors.once('late', ...RULE)
-  await db.put(key('late', 'EUR', 1), { at: 1_700_000_000_000, key: 'kept' })
-  await mirrors.once('late')
-  const dump = postgres.dump('--schema', 'late')
-  await mirrors.once('late', ...RULE)
-  await deploy('late', entryOf('late').replace('key: string?', 'name: string?'))
-  postgres.query(`DROP SCHEMA late CASCADE; ${dump}`)
-  const { status, stdout } = await mirrors.once('late', ...RULE, '--accept-loss')
+  await deploy('unmigrated', entryOf('unmigrated'))
+  await mirrors.once('unmigrated', ...RULE)
+  await db.put(key('unmigrated', 'EUR', 1), { at: 1_700_000_000_000, key: 'kept' })
+  await mirrors.once('unmigrated')
+  const dump = postgres.dump('--schema', 'unmigrated')
+  await mirrors.once('unmigrated', ...RULE)
+  await deploy('unmigrated', entryOf('unmigrated').replace('key: string?', 'name: string?'))
+  postgres.query(`DROP SCHEMA unmigrated CASCADE; ${dump}`)
+  const { status, stdout } = await mirrors.once('unmigrated', ...RULE, '--accept-loss')
   expect([status, stdout]).toEqual([5, expect.stringContaining('archived values of key')])
 })
 
