@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { withPoolerOf } from '../support/pooler.ts'
+import { PostgresServer } from '../support/postgres-server.ts'
 import { connectSql } from './mirrors.ts'
 import { shareSite } from './site.ts'
 
@@ -72,4 +73,50 @@ test('a mirror works behind a pooler in transaction mode, and leaves nothing in 
     await mirrors.kill('mirror')
     await expect.poll(async () => (await report.query(state)).rows).toEqual(before)
   })
+})
+
+test('a mirror notices that another one has had a turn on the only connection of a pooler', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('turns', 'key a("turns-a"): int; key b("turns-b"): int;')
+  await mirrors.once('turns', '--keys', 'a')
+  const use = async (url: string) => {
+    mirrors.url = url
+    mirrors.start('mirror', 'turns')
+    await mirrors.prints('mirror', 'is current')
+    await mirrors.once('turns', '--keys', '*')
+    await mirrors.prints('mirror', 'another mirror is using')
+    await db.run('put "turns-a" 1; put "turns-b" 1;')
+    await mirrors.catchUp('turns', db)
+    expect((await mirrors.once('turns', '--verify')).stdout).toContain('matches the store')
+  }
+  await withPoolerOf(postgres, 'transaction', use, { default_pool_size: 1 })
+})
+
+test('a cascading foreign key stops the mirror before it removes a row', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('linked', 'key parent("linked-p", id: int): int; key child("linked-c", id: int): int;')
+  await db.run('put key("linked-p", 1) 1; put key("linked-c", 1) 1;')
+  await mirrors.once('linked')
+  postgres.query(`CREATE UNIQUE INDEX ON linked._typed_parent (id);
+    ALTER TABLE linked._typed_child ADD FOREIGN KEY (id) REFERENCES linked._typed_parent (id) ON DELETE CASCADE`)
+  await db.run('delete key("linked-p", 1);')
+  expect(await mirrors.once('linked')).toMatchObject({ status: 1, stderr: expect.stringContaining('the foreign key') })
+  expect(postgres.query('SELECT count(*) FROM linked.child')).toBe('1')
+})
+
+test('each restore into a new server causes a rebuild, and a publication of all tables is no obstacle', async () => {
+  const { db, mirrors, deploy } = site
+  await deploy('moved', 'key n("moved"): int;')
+  await db.put('moved', 1)
+  await mirrors.once('moved')
+  const dumpOf = (server: PostgresServer) => server.dump('--schema', 'moved', '--exclude-table-data', 'moved._typed_*')
+  let dump = dumpOf(site.postgres)
+  for (const _ of ['first', 'second']) {
+    await using server = await PostgresServer.start()
+    server.query(`${dump}; CREATE PUBLICATION everything FOR ALL TABLES`)
+    mirrors.url = server.url()
+    expect(await mirrors.once('moved')).toMatchObject({ status: 0 })
+    expect(server.query('SELECT value FROM moved.n')).toBe('1')
+    dump = dumpOf(server)
+  }
 })

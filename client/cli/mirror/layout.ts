@@ -17,7 +17,7 @@ import {
   storedKeyOf,
   undeclared,
 } from './relations.ts'
-import { type Identity, PRIVATE_TABLES, readSchema, requestReload, restrict } from './schema.ts'
+import { type Identity, PRIVATE_TABLES, readPlace, readSchema, requestReload, restrict } from './schema.ts'
 import {
   ALL_KEYS,
   alterColumns,
@@ -73,6 +73,7 @@ export class Layout {
   #existing = new Map<string, string | null>()
   /** A hash of the query of `_problems`. */
   #problems: string | null = null
+  #place = ''
   #dueMs = 0
 
   private constructor(target: Target, identity: Identity, log: (line: string) => void) {
@@ -139,8 +140,8 @@ export class Layout {
     )
     this.#existing = new Map(names.map(({ name, options }) => [name, options]))
     // A dump may have omitted the data of some tables.
-    if (stored.some(({ storedIn = this.identity.oid }) => storedIn !== this.identity.oid))
-      await requestReload(this.#target, true)
+    this.#place = await readPlace(this.#target)
+    if (stored.some(({ storedIn = this.#place }) => storedIn !== this.#place)) await requestReload(this.#target, true)
     const [state] = await this.#target.query<{ problems: string | null; rebuild: boolean }>(
       'SELECT problems, rebuild FROM _decree_mirror FOR UPDATE',
     )
@@ -381,7 +382,7 @@ export class Layout {
 
   async #save(): Promise<void> {
     const relations = JSON.stringify(
-      Array.from(this.relations.values(), (each) => ({ ...each, storedIn: this.identity.oid })),
+      Array.from(this.relations.values(), (each) => ({ ...each, storedIn: this.#place })),
     )
     await this.#target.query('UPDATE _decree_mirror SET relations = $1, problems = $2', [relations, this.#problems])
   }

@@ -35,8 +35,8 @@ export interface Relation {
   /** Hashes of the SQL with which the typed table was last filled, and the view was last defined. */
   readonly filled?: string
   readonly shown?: string
-  /** The oid of `_decree_mirror` when this was stored. A restore from a dump changes it. */
-  readonly storedIn?: number
+  /** The result of `readPlace` when this was stored. */
+  readonly storedIn?: string
 }
 
 /** A declaration without its value, and without the compiler's details. */

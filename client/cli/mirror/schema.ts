@@ -9,11 +9,10 @@ export const FORMAT = 3
 /** Like the `_raw_` and `_archive_` tables, these contain undeclared fields or keys. */
 export const PRIVATE_TABLES = ['_moving', '_set_aside', '_unstorable']
 
-/** What Decree's records call the schema, and the oid of its `_decree_mirror`. */
+/** What Decree's records call the schema. */
 export interface Identity {
   readonly id: string
   readonly module: string
-  readonly oid: number
 }
 
 interface Found {
@@ -119,6 +118,8 @@ const TO_FORMAT_3 = [
   'ALTER TABLE _set_aside ADD batch bigint, ADD hash int, ADD place int; CREATE INDEX ON _set_aside (batch)',
   'CREATE TABLE _amendments (relation text NOT NULL, batch bigint, records bigint NOT NULL, checksum bigint NOT NULL)',
   'CREATE TABLE _notices (relation text NOT NULL, problem text NOT NULL)',
+  // A publication of all tables forbids deletions from a table that has no replica identity.
+  'ALTER TABLE _notices REPLICA IDENTITY FULL; ALTER TABLE _set_aside REPLICA IDENTITY FULL',
   'DROP FUNCTION IF EXISTS _count_archived CASCADE',
   // A migration would miss the pending batch. Once the rows have changed, an update may be their repair.
   trigger(
@@ -131,8 +132,8 @@ const TO_FORMAT_3 = [
 
 /** Returns what the schema has stored about itself. `selected` is null if all keys are. */
 export async function readSchema(target: Target) {
-  const [row] = await target.query<{ oid: number; row: Identity & { relations: string; keys?: string[] | null } }>(
-    'SELECT tableoid AS oid, to_jsonb(m) AS row FROM _decree_mirror m',
+  const [row] = await target.query<{ row: Identity & { relations: string; keys?: string[] | null } }>(
+    'SELECT to_jsonb(m) AS row FROM _decree_mirror m',
   )
   const { id = '', module = '', relations = '[]', keys = null } = row?.row ?? {}
   // Format 2 has not stored a declaration's later names.
@@ -158,7 +159,17 @@ export async function readSchema(target: Target) {
     const advice = 'if a restore has failed, stop the mirror, rename the schema, and restore the dump again'
     throw invalid(`the table ${table.name} of ${target.subject} ${fault}, so its rows may be wrong; ${advice}`)
   }
-  return { identity: { id, module, oid: row?.oid ?? 0 }, relations: named, selected: keys }
+  return { identity: { id, module }, relations: named, selected: keys }
+}
+
+/** Returns a text that a restore from a dump changes. Each new server assigns the same oids, so they are not enough. */
+export async function readPlace(target: Target): Promise<string> {
+  const rights = await target.query(`SELECT WHERE has_function_privilege('pg_control_system()', 'EXECUTE')`)
+  const server = rights.length > 0 ? '(pg_control_system()).system_identifier' : 'NULL'
+  const [row] = await target.query<{ place: string }>(
+    `SELECT concat_ws('/', ${server}, tableoid) AS place FROM _decree_mirror`,
+  )
+  return row?.place ?? ''
 }
 
 /** Returns the roles besides the owner that have `privilege` on a table, or any privilege, as SQL names. */

@@ -132,10 +132,13 @@ export class Target {
     const begin = `${this.#begin}; ${call('xact_lock')} ${call('unlock')}`
     if (performance.now() < this.#idleDueMs) return void (await this.query(`${end}; ${begin}`))
     this.#idleDueMs = performance.now() + IDLE_INTERVAL_MS
-    // A pooler may switch the session now, so another mirror can take over there.
+    // A pooler may switch the session now, so another mirror can take over there, or have a turn. Its start changes this row.
+    const readVersion = async () => (await this.query<{ xmin: string }>('SELECT xmin FROM _decree_mirror'))[0]?.xmin
+    const mayLoseLock = this.#isLocked && !this.#isDirect
+    const version = mayLoseLock && (await readVersion())
     await this.query(this.#isDirect ? end : 'COMMIT')
     await this.query(this.#isDirect ? begin : this.#begin)
-    if (!this.#isDirect && this.#isLocked && !(await this.lock())) throw this.inUse()
+    if (mayLoseLock && !((await this.lock()) && (await readVersion()) === version)) throw this.inUse()
   }
 
   inUse(): DecreeError {
