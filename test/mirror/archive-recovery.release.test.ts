@@ -502,10 +502,12 @@ test('a batch whose commit has not reached the synchronous standby or the disk s
   mirrors.start('mirror', 'synced', ...RULE)
   const waiting = `FROM pg_stat_activity WHERE wait_event = 'SyncRep'`
   await mirrors.shows(`SELECT count(*) ${waiting}`, '1')
-  const first = postgres.query(`SELECT pid ${waiting}`)
-  postgres.query(`SELECT pg_terminate_backend(${first})`)
-  await mirrors.shows(`SELECT count(*) ${waiting} AND pid <> ${first}`, '1')
-  expect([postgres.query('SELECT count(*) FROM synced._moving'), await db.count('synced/')]).toEqual(['1', 5])
+  for (const interrupt of ['pg_terminate_backend', 'pg_cancel_backend']) {
+    const pid = postgres.query(`SELECT pid ${waiting}`)
+    postgres.query(`SELECT ${interrupt}(${pid})`)
+    await mirrors.shows(`SELECT count(*) ${waiting} AND pid <> ${pid}`, '1')
+    expect([postgres.query('SELECT count(*) FROM synced._moving'), await db.count('synced/')]).toEqual(['1', 5])
+  }
 
   await mirrors.kill('mirror')
   postgres.query(`ALTER SYSTEM RESET synchronous_standby_names; ALTER SYSTEM SET fsync = off; SELECT pg_reload_conf()`)

@@ -92,7 +92,7 @@ test('a mirror notices that another one has had a turn on the only connection of
   await withPoolerOf(postgres, 'transaction', use, { default_pool_size: 1 })
 })
 
-test('a cascading foreign key stops the mirror before it removes a row', async () => {
+test('a cascading foreign key or a partition stops the mirror before it removes a row', async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('linked', 'key parent("linked-p", id: int): int; key child("linked-c", id: int): int;')
   await db.run('put key("linked-p", 1) 1; put key("linked-c", 1) 1;')
@@ -102,6 +102,8 @@ test('a cascading foreign key stops the mirror before it removes a row', async (
   await db.run('delete key("linked-p", 1);')
   expect(await mirrors.once('linked')).toMatchObject({ status: 1, stderr: expect.stringContaining('the foreign key') })
   expect(postgres.query('SELECT count(*) FROM linked.child')).toBe('1')
+  postgres.query('CREATE TABLE part () INHERITS (linked._raw_child)')
+  expect(await mirrors.once('linked')).toMatchObject({ status: 1, stderr: expect.stringContaining('has partitions') })
 })
 
 test('each restore into a new server causes a rebuild, and a publication of all tables is no obstacle', async () => {

@@ -141,11 +141,19 @@ export async function readSchema(target: Target) {
     ...each,
     declared: each.declared ?? each.key.name,
   }))
+  const tables = named.flatMap((relation) => Object.values(tablesOf(relation)))
+  // Some statements identify a row by its ctid, which is unique only within one partition.
+  const [divided] = await target.query<{ name: string }>(
+    `SELECT name FROM unnest($1::text[]) name JOIN pg_inherits ON inhparent = to_regclass(name)`,
+    [[...tables, ...PRIVATE_TABLES]],
+  )
+  if (divided !== undefined)
+    throw invalid(`the table ${divided.name} of ${target.subject} has partitions; move its rows to an ordinary table`)
   // A restore adds the primary keys last. It duplicates the rows of a table that it could not drop.
   const [unkeyed] = await target.query<{ name: string }>(
     `SELECT name FROM unnest($1::text[]) name WHERE to_regclass(name) IS NOT NULL
       AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = to_regclass(name) AND indisprimary)`,
-    [named.flatMap((relation) => Object.values(tablesOf(relation)))],
+    [tables],
   )
   // A restore into an existing schema keeps that schema's list of relations.
   const [unknown] = await target.query<{ name: string }>(

@@ -13,6 +13,7 @@ import { DecreeError } from '../../errors.ts'
 import { identifier, literal } from './relations.ts'
 
 const DEADLOCK = '40P01'
+const WARNING = '01000'
 const SCHEMA_BYTES_MAX = 63
 const CONNECT_MS_MAX = 5_000
 /** A server that does not respond for this long counts as lost. */
@@ -31,7 +32,8 @@ const IDLE_INTERVAL_MS = 5_000
 const SETTINGS = `SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0; SET LOCAL jit = off;
   SELECT set_config(name, '0', true) FROM pg_settings WHERE name = 'transaction_timeout'; SET CONSTRAINTS ALL IMMEDIATE;
   SET LOCAL tcp_keepalives_idle = 10; SET LOCAL tcp_keepalives_interval = 5; SET LOCAL tcp_keepalives_count = 4;
-  SET LOCAL tcp_user_timeout = 30000; SET LOCAL enable_seqscan = off; SET LOCAL decree.mirror = on`
+  SET LOCAL tcp_user_timeout = 30000; SET LOCAL enable_seqscan = off; SET LOCAL decree.mirror = on;
+  SET LOCAL client_min_messages = warning`
 
 /**
  * A connection to the mirror's schema. Its settings and its lock belong to a transaction, so nothing remains in a
@@ -157,7 +159,14 @@ export class Target {
   async commitDurably(): Promise<void> {
     await this.query(`SELECT set_config('synchronous_commit', 'on', true)
       WHERE current_setting('synchronous_commit') <> 'remote_apply'`)
-    await this.commit()
+    // A commit succeeds even if its wait for the standby is cancelled. Only a warning tells.
+    const warnings: string[] = []
+    const note = ({ code, message = '' }: { code?: string | undefined; message?: string | undefined }) => {
+      if (code === WARNING) warnings.push(message)
+    }
+    this.#client.on('notice', note)
+    await this.commit().finally(() => this.#client.off('notice', note))
+    if (warnings.length > 0) throw new DecreeError('unreachable', `${this.#address}: ${warnings.join('; ')}`)
   }
 
   /** Begins a transaction whose statements all see the same state. */
