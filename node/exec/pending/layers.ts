@@ -404,16 +404,22 @@ export class Layers implements ProgramView {
    * Lazily yields the current entry of each key in the range, in key order or in reverse. Deleted keys are skipped. No
    * layer may change during the iteration. An entry of a non-unique index may lack its value, revision and version.
    */
-  scan(...[prefix, from, end = '', isReverse = false]: ScanRange): Iterable<Keyed<PatchEntry>> {
-    this.#hasReadUnchosen = true
-    const first = prefix === '' && from === '' ? FIRST_USER_KEY : from
-    return scanLive(this.#gaps, [prefix, first, end, isReverse], (range) => this.#scan(range, true))
+  scan(...range: ScanRange): Iterable<Keyed<PatchEntry>> {
+    return this.#scanLive(range, true)
   }
 
   /** Like `scan`, but reads the entries of indexes too. */
-  scanWhole(prefix: string, from: string): Iterable<Keyed<PatchEntry>> {
+  scanWhole(...range: ScanRange): Iterable<Keyed<PatchEntry>> {
+    return this.#scanLive(range, false)
+  }
+
+  #scanLive(
+    [prefix, from, end = '', isReverse = false]: ScanRange,
+    skipsEntries: boolean,
+  ): Iterable<Keyed<PatchEntry>> {
     this.#hasReadUnchosen = true
-    return scanLive(this.#gaps, [prefix, from, '', false], (range) => this.#scan(range, false))
+    const first = prefix === '' && from === '' ? FIRST_USER_KEY : from
+    return scanLive(this.#gaps, [prefix, first, end, isReverse], (range) => this.#scan(range, skipsEntries))
   }
 
   #scan(range: ScanRange, skipsEntries: boolean): Iterable<Keyed<PatchEntry | undefined>> {
