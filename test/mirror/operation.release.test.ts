@@ -92,7 +92,7 @@ test('a mirror notices that another one has had a turn on the only connection of
   await withPoolerOf(postgres, 'transaction', use, { default_pool_size: 1 })
 })
 
-test('a cascading foreign key or a partition stops the mirror before it removes a row', async () => {
+test('a cascading foreign key, a partition or an unlogged table stops the mirror before it removes a row', async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('linked', 'key parent("linked-p", id: int): int; key child("linked-c", id: int): int;')
   await db.run('put key("linked-p", 1) 1; put key("linked-c", 1) 1;')
@@ -102,8 +102,21 @@ test('a cascading foreign key or a partition stops the mirror before it removes 
   await db.run('delete key("linked-p", 1);')
   expect(await mirrors.once('linked')).toMatchObject({ status: 1, stderr: expect.stringContaining('the foreign key') })
   expect(postgres.query('SELECT count(*) FROM linked.child')).toBe('1')
+  postgres.query('ALTER TABLE linked._typed_child DROP CONSTRAINT _typed_child_id_fkey')
   postgres.query('CREATE TABLE part () INHERITS (linked._raw_child)')
   expect(await mirrors.once('linked')).toMatchObject({ status: 1, stderr: expect.stringContaining('has partitions') })
+  postgres.query('DROP TABLE part; ALTER TABLE linked._raw_child SET UNLOGGED')
+  expect(await mirrors.once('linked')).toMatchObject({ status: 1, stderr: expect.stringContaining('is unlogged') })
+})
+
+test('a view does not follow its table into another schema', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('tidy', 'key n("tidy"): int;')
+  await mirrors.once('tidy')
+  postgres.query('CREATE SCHEMA internal; ALTER TABLE tidy._typed_n SET SCHEMA internal')
+  await db.put('tidy', 1)
+  expect(await mirrors.once('tidy')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT value FROM tidy.n')).toBe('1')
 })
 
 test('each restore into a new server causes a rebuild, and a publication of all tables is no obstacle', async () => {

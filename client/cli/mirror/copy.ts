@@ -4,9 +4,9 @@ import { sqlStateOf } from '../../../node/postgres/failures.ts'
 import { DecreeError } from '../../errors.ts'
 import type { WatchBatch } from '../../watch/options.ts'
 import type { Layout } from './layout.ts'
-import { Refusal } from './refusal.ts'
 import type { Relation } from './relations.ts'
 import type { PendingRows } from './rows.ts'
+import { checkTables } from './schema.ts'
 import { GIVEN_KEYS, projectionOf, surplusRows, tablesOf, upsertTyped } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 
@@ -155,21 +155,10 @@ export class Copy {
 
   async commit({ isDurable = false } = {}): Promise<void> {
     await this.layout.complete()
-    await this.#rejectCascades()
+    await checkTables(this.#target, [...this.layout.relations.values()])
     const complete = this.layout.isComplete ? 'NOT EXISTS (SELECT FROM _problems)' : 'false'
     await this.#target.query(`UPDATE _status SET complete = NOT complete WHERE complete <> (${complete})`)
     await (isDurable ? this.#target.commitDurably() : this.#target.commit())
     await this.layout.alterTables()
-  }
-
-  /** No trigger reports the rows that a foreign key changes in the mirror's own session. */
-  async #rejectCascades(): Promise<void> {
-    const [found] = await this.#target.query<{ name: string; relation: string }>(
-      `SELECT conname AS name, relation FROM unnest($1::text[]) relation JOIN pg_constraint ON conrelid = to_regclass(relation)
-        WHERE contype = 'f' AND (confdeltype NOT IN ('a', 'r') OR confupdtype NOT IN ('a', 'r'))`,
-      [[...this.layout.relations.values()].flatMap((relation) => Object.values(tablesOf(relation)))],
-    )
-    if (found !== undefined)
-      throw new Refusal(`the foreign key ${found.name} would change or delete rows of ${found.relation}; drop it`)
   }
 }

@@ -220,7 +220,8 @@ export class Layout {
     const kept = { ...relation, columns: relation.columns.filter(isKept) }
     const isIntact = this.#has('raw', kept) && this.#has('typed', kept)
     const filled = old === undefined ? fillingOf(kept) : isIntact ? old.filled : undefined
-    const result = { ...kept, filled: filled ?? '' }
+    // The view follows a typed table that was renamed or moved, so it must be defined again for the new one.
+    const result = { ...kept, filled: filled ?? '', ...(!isIntact && { shown: '' }) }
     this.relations.set(name, result)
     if (old !== undefined && this.#has('typed', old)) {
       const dropped = relation.columns.filter((column) => !isKept(column))

@@ -1,6 +1,7 @@
 // Creates, checks and upgrades the objects that belong to no single relation. See docs/internals/formats.md.
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
+import { Refusal } from './refusal.ts'
 import { CONVERSIONS, identifier, literal, type Relation } from './relations.ts'
 import { STRAY, tableName, tablesOf } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
@@ -141,19 +142,11 @@ export async function readSchema(target: Target) {
     ...each,
     declared: each.declared ?? each.key.name,
   }))
-  const tables = named.flatMap((relation) => Object.values(tablesOf(relation)))
-  // Some statements identify a row by its ctid, which is unique only within one partition.
-  const [divided] = await target.query<{ name: string }>(
-    `SELECT name FROM unnest($1::text[]) name JOIN pg_inherits ON inhparent = to_regclass(name)`,
-    [[...tables, ...PRIVATE_TABLES]],
-  )
-  if (divided !== undefined)
-    throw invalid(`the table ${divided.name} of ${target.subject} has partitions; move its rows to an ordinary table`)
   // A restore adds the primary keys last. It duplicates the rows of a table that it could not drop.
   const [unkeyed] = await target.query<{ name: string }>(
     `SELECT name FROM unnest($1::text[]) name WHERE to_regclass(name) IS NOT NULL
       AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = to_regclass(name) AND indisprimary)`,
-    [tables],
+    [named.flatMap((relation) => Object.values(tablesOf(relation)))],
   )
   // A restore into an existing schema keeps that schema's list of relations.
   const [unknown] = await target.query<{ name: string }>(
@@ -168,6 +161,23 @@ export async function readSchema(target: Target) {
     throw invalid(`the table ${table.name} of ${target.subject} ${fault}, so its rows may be wrong; ${advice}`)
   }
   return { identity: { id, module }, relations: named, selected: keys }
+}
+
+/**
+ * Throws a Refusal if SQL has made a table unsafe. Some statements identify a row by its ctid, which is unique only
+ * within a partition. No trigger reports the rows that a foreign key changes in the mirror's own session.
+ */
+export async function checkTables(target: Target, relations: readonly Relation[]): Promise<void> {
+  const [found] = await target.query<{ name: string; fault: string }>(
+    `SELECT name, fault FROM unnest($1::text[]) name JOIN pg_class c ON c.oid = to_regclass(name), LATERAL (
+        SELECT 'is unlogged, so a crash would empty it; make it logged, and run --rebuild' WHERE relpersistence <> 'p'
+        UNION ALL SELECT 'has partitions; move its rows to an ordinary table' FROM pg_inherits WHERE inhparent = c.oid
+        UNION ALL SELECT format('has the foreign key %I, which would change or delete its rows; drop that', conname)
+          FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f' AND NOT ARRAY[confdeltype, confupdtype] <@ '{a,r}'
+      ) faults (fault)`,
+    [[...relations.flatMap((relation) => Object.values(tablesOf(relation))), ...PRIVATE_TABLES]],
+  )
+  if (found !== undefined) throw new Refusal(`the table ${found.name} of ${target.subject} ${found.fault}`)
 }
 
 /** Returns a text that a restore from a dump changes. Each new server assigns the same oids, so they are not enough. */
