@@ -438,6 +438,10 @@ class Operator {
       if (advised![2]) announced = Number(advised![2])
       if (this.#isProgressDeleted && stderr.includes('add --accept-loss')) options = ['--reload', '--accept-loss']
     }
+    // A field that is only removed needs no migration, so the operator dismisses that doubt.
+    const dismissal = `UPDATE ledger._archives SET doubt = NULL WHERE doubt ~ '^[^;]* may need a migration in SQL$'`
+    if (options.includes('--accept-changes') && this.#postgres.query(dismissal) !== 'UPDATE 0')
+      await this.#run('ledger', ...this.#rule)
     if (announced !== undefined) {
       const after = this.#keysInViews()
       expect(announced, 'the announced removals').toBe(rowsBefore.filter((key) => !after.includes(key)).length)

@@ -157,7 +157,8 @@ export async function readSchema(target: Target) {
   const table = unkeyed ?? unknown
   if (table !== undefined) {
     const fault = unkeyed ? 'has no primary key' : 'is unknown to the mirror'
-    const advice = 'if a restore has failed, stop the mirror, rename the schema, and restore the dump again'
+    const advice =
+      'if a restore has failed, stop the mirror, rename the schema, restore the dump again, and recreate your own views'
     throw invalid(`the table ${table.name} of ${target.subject} ${fault}, so its rows may be wrong; ${advice}`)
   }
   return { identity: { id, module }, relations: named, selected: keys }
