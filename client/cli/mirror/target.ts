@@ -134,7 +134,8 @@ export class Target {
     const begin = `${this.#begin}; ${call('xact_lock')} ${call('unlock')}`
     if (performance.now() < this.#idleDueMs) return void (await this.query(`${end}; ${begin}`))
     this.#idleDueMs = performance.now() + IDLE_INTERVAL_MS
-    // A pooler may switch the session now, so another mirror can take over there, or have a turn. Its start changes this row.
+    // Behind a pooler, another mirror can take and release the lock between our transactions. We detect that by
+    // xmin, because each mirror updates _decree_mirror when it starts.
     const readVersion = async () => (await this.query<{ xmin: string }>('SELECT xmin FROM _decree_mirror'))[0]?.xmin
     const mayLoseLock = this.#isLocked && !this.#isDirect
     const version = mayLoseLock && (await readVersion())
@@ -159,7 +160,7 @@ export class Target {
   async commitDurably(): Promise<void> {
     await this.query(`SELECT set_config('synchronous_commit', 'on', true)
       WHERE current_setting('synchronous_commit') <> 'remote_apply'`)
-    // A commit succeeds even if its wait for the standby is cancelled. Only a warning tells.
+    // If the wait for the standby is cancelled, PostgreSQL reports a successful commit with a warning.
     const warnings: string[] = []
     const note = ({ code, message = '' }: { code?: string | undefined; message?: string | undefined }) => {
       if (code === WARNING) warnings.push(message)
