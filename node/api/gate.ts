@@ -1,5 +1,6 @@
 import { Metadata, ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js'
 import { SUBJECT_TRAILER, TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
+import { ARCHIVES_PREFIX } from '../../proto/wire/modules.ts'
 import {
   ANONYMOUS,
   type Caller,
@@ -140,6 +141,9 @@ export class Gate {
   #ruleFor(path: string): ((holder: Holder) => boolean) | null {
     const service = path.slice(1, path.lastIndexOf('/'))
     if (FOR_NODES.has(service)) return null
+    // The leader returns only the declarations to such a token.
+    if (path === `${ADMIN_PATH}GetModule`)
+      return ({ isAdmin, guard }) => isAdmin || guard?.mayScan(ARCHIVES_PREFIX) === true
     const needsAdmin = !FOR_ALL_TOKENS.has(service)
     return (holder) => !needsAdmin || holder.isAdmin
   }

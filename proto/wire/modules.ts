@@ -14,6 +14,9 @@ export type ModuleRequest =
   | ({ readonly type: 'remove' } & RemoveModuleRequest)
   | ({ readonly type: 'index' } & IndexRequest)
 
+/** The prefix of the keys that describe archives. A token that can read it can also read the declarations of modules. */
+export const ARCHIVES_PREFIX = 'archive-progress/'
+
 /** The rejection of a deployment without a module, or with a module whose level is above the leader's. */
 export const NO_MODULE = 'The request contains no module.'
 

@@ -447,13 +447,19 @@ test("a second schema stays incomplete without Decree's key, and can archive ano
   expect(postgres.query('SELECT count(*) FROM twice2.entry')).toBe('2')
 })
 
-test('--verify notices a file whose parts have another order than the deployed ones', async () => {
-  const { mirrors, deploy } = site
-  const path = join(mirrors.directory, 'stale.decree')
-  writeFileSync(path, 'module stale; key pay("stale", payer: string, payee: string): int;')
-  await deploy('stale', 'key pay("stale", payee: string, payer: string): int;')
-  await mirrors.once(path)
-  expect((await mirrors.once(path, '--verify')).stdout).toContain('the parts of pay in another order')
+test("a value that an archived part's union loses needs consent, because it may have been renamed", async () => {
+  const { postgres, db, mirrors, deploy } = site
+  const deployKinds = (kinds: string) => deploy('kinds', `key entry("kinds", kind: ${kinds}, id: int): {at: int};`)
+  await deployKinds('"in" | "out" | "unused"')
+  await db.put(key('kinds', 'in', 1), { at: 1_700_000_000_000 })
+  await mirrors.once('kinds', ...RULE)
+  await deployKinds('"in" | "out"')
+  expect(await mirrors.once('kinds')).toMatchObject({ status: 0 })
+  await deployKinds('"credit" | "out"')
+  expect(await mirrors.once('kinds')).toMatchObject(failure('archived values of kind in'))
+  postgres.query(`UPDATE kinds._archive_entry SET parts = parts || '{"kind": "credit"}'`)
+  expect(await mirrors.once('kinds', '--accept-changes')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT kind FROM kinds.entry')).toBe('credit')
 })
 
 test('an erasure does not guess which archive a reused name means', async () => {
@@ -640,7 +646,7 @@ test('an archive does not begin with a file whose layout differs from the deploy
   const path = join(mirrors.directory, 'first.decree')
   writeFileSync(path, 'module first; key entry("first", payer: string, payee: string): {at: int};')
   expect(await mirrors.untilExit(path, ...RULE, '--dry-run')).toMatchObject({ status: 0 })
-  await deploy('first', 'key entry("first", payee: string, payer: string): {at: int};')
+  await deploy('first', 'key entry("first", sender: string, payee: string): {at: int};')
   expect(await mirrors.once(path, ...RULE)).toMatchObject(failure('the deployed module has another layout'))
 })
 

@@ -1,5 +1,8 @@
 import { randomBytes } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { administer } from '../../client/admin.ts'
 import { withPoolerOf } from '../support/pooler.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { connectSql } from './mirrors.ts'
@@ -82,7 +85,7 @@ test('a mirror notices that another one has had a turn on the only connection of
   const use = async (url: string) => {
     mirrors.url = url
     mirrors.start('mirror', 'turns')
-    await mirrors.prints('mirror', 'is current')
+    await mirrors.prints('mirror', 'turns is current')
     await mirrors.once('turns', '--keys', '*')
     await mirrors.prints('mirror', 'another mirror is using')
     await db.run('put "turns-a" 1; put "turns-b" 1;')
@@ -106,7 +109,42 @@ test('a cascading foreign key, a partition or an unlogged table stops the mirror
   postgres.query('CREATE TABLE part () INHERITS (linked._raw_child)')
   expect(await mirrors.once('linked')).toMatchObject({ status: 1, stderr: expect.stringContaining('has partitions') })
   postgres.query('DROP TABLE part; ALTER TABLE linked._raw_child SET UNLOGGED')
-  expect(await mirrors.once('linked')).toMatchObject({ status: 1, stderr: expect.stringContaining('is unlogged') })
+  for (const options of [[], ['--verify']])
+    expect((await mirrors.once('linked', ...options)).stderr).toContain('is unlogged')
+  postgres.query('ALTER TABLE linked._raw_child SET LOGGED; DROP VIEW linked.child')
+  expect((await mirrors.once('linked', '--verify')).stdout).toContain('the view child is missing')
+})
+
+test('a file must not show other values than the deployed module', async () => {
+  const { mirrors, deploy } = site
+  const path = join(mirrors.directory, 'stale.decree')
+  writeFileSync(path, 'module stale; key pay("stale", payer: string, payee: string): {fee: int = 1};')
+  await deploy('stale', 'key pay("stale", payer: string, payee: string): {fee: int = 1, note: string?};')
+  expect(await mirrors.once(path)).toMatchObject({ status: 0 })
+  for (const [declaration, difference] of [
+    ['payee: string, payer: string): {fee: int = 1}', 'the parts of pay in another order'],
+    ['payer: string, payee: string): {fee: int = 2}', 'other defaults for pay'],
+  ] as const) {
+    await deploy('stale', `key pay("stale", ${declaration};`)
+    for (const options of [[], ['--verify']])
+      expect(await mirrors.once(path, ...options)).toMatchObject({
+        status: 1,
+        stderr: expect.stringContaining(difference),
+      })
+  }
+})
+
+test('a running mirror waits while its module is not deployed', async () => {
+  const { postgres, db, mirrors, deploy, cluster } = site
+  await deploy('gone', 'key n("gone"): int;')
+  mirrors.start('mirror', 'gone')
+  await mirrors.prints('mirror', 'gone is current')
+  await administer(cluster.addresses).modules.remove('gone')
+  await mirrors.prints('mirror', '\nno module gone is deployed')
+  await db.put('gone', 1)
+  expect(postgres.query('SELECT count(*) FROM gone.n')).toBe('0')
+  await deploy('gone', 'key n("gone"): int;')
+  await mirrors.shows('SELECT value FROM gone.n', '1')
 })
 
 test('a view does not follow its table into another schema', async () => {

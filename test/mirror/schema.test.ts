@@ -1,6 +1,9 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { inspect } from 'node:util'
 import { expect, test } from 'vitest'
+import { credentialsOf } from '../../client/access.ts'
+import { sendToLeader } from '../../client/admin/modules/transports.ts'
 import { administer } from '../../client/admin.ts'
 import { float, key } from '../../client/index.ts'
 import { ProcessCluster } from '../support/cluster.ts'
@@ -158,8 +161,23 @@ test('a foreign schema is rejected, and a token needs only rights to read until 
   expect(await once(`module n; ${keys}`, '--schema', 'm')).toMatchObject(rejection('is a copy of the module m'))
   expect(await once(`module n; ${keys} key d("d"): int;`)).toMatchObject(rejection('token with --read ""'))
 
-  own.start('mirror', file('m.decree', `module m; ${keys}`), '--token-file', file('token', reader.secret))
+  const admin = administer({ servers: guarded.addresses, token })
+  await admin.modules.deploy(`module m; const salt = "hidden"; const fee = 2; ${keys} // hidden
+    key d("a", "d"): {fee: int = fee, salt: int}; export program hidden() { return salt; }`)
+  const get = (token: string, declarationsOnly: boolean) =>
+    sendToLeader(
+      { servers: guarded.addresses, credentials: credentialsOf({ token }) },
+      { type: 'get', name: 'm', declarationsOnly },
+    )
+  const [declarations] = (await get(reader.secret, true)).modules
+  expect(declarations?.source).toContain('const fee = 2')
+  expect(inspect(declarations, { depth: null })).not.toContain('hidden')
+  const other = await admin.tokens.add({ name: 'other', read: ['a/', 'archive-progress/m/'] })
+  await expect(get(reader.secret, false)).rejects.toMatchObject({ code: 'not_allowed' })
+  await expect(get(other.secret, true)).rejects.toMatchObject({ code: 'not_allowed' })
+
+  own.start('mirror', 'm', '--token-file', file('token', reader.secret))
   await own.prints('mirror', 'is current')
-  await administer({ servers: guarded.addresses, token }).tokens.revoke('reports')
+  await admin.tokens.revoke('reports')
   await expect(own.died).rejects.toThrow(/exit status 1.*revoked/s)
 })

@@ -6,10 +6,10 @@ import { parseKey } from '../../../lang/key-parts.ts'
 import { findChangedDefault } from '../../../lang/module/changed-defaults.ts'
 import { formatKey } from '../../../lang/module/signature.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
+import { ARCHIVES_PREFIX } from '../../../proto/wire/modules.ts'
 import { programOf, type Request } from '../../program/requests.ts'
 import { decodeValue, encodeValue } from '../../value.ts'
 
-export const ARCHIVES_PREFIX = 'archive-progress/'
 /** `deploy` adds this key beside an archive's record. It also stops a mirror that reads the module from an outdated file. */
 const NEW_LAYOUT_SUFFIX = '/new-layout'
 

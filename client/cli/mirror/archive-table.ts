@@ -1,7 +1,7 @@
 import type { ArchiveRecord, Totals } from '../../admin/modules/archives.ts'
 import { describeReordering, isReordering } from './inherit.ts'
 import type { Fault } from './refusal.ts'
-import { type Column, literal, type Relation } from './relations.ts'
+import { literal, type Relation } from './relations.ts'
 import { CURRENT_HASH, rowHash, tablesOf, valueWithDefaults } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 import { type Basis, type Batch, type Count, numberAfter } from './verdict.ts'
@@ -165,12 +165,15 @@ export class ArchiveTable {
     return this.#update(`doubt = concat_ws('; ', doubt, $1::text)`, [text])
   }
 
-  /** Finds the fields whose archived values the new `columns` would hide or change. A removal may be half of a rename. */
-  async findLostValues(columns: readonly Column[]): Promise<readonly Fault[]> {
-    const { name, isRetired } = this.#relation
-    const rows = `SELECT value FROM ${this.#tables.archive}
-      UNION ALL SELECT value FROM _set_aside WHERE relation = ${this.#name} AND batch > 0
-      UNION ALL SELECT (r ->> 'row')::jsonb -> 2 FROM _moving, json_array_elements(batch::json -> 'records') r WHERE relation = ${this.#name}`
+  /** Finds the archived values that a new version would hide or change. A removal may be half of a rename. */
+  async findLostValues({ columns, key: { parts } }: Pick<Relation, 'columns' | 'key'>): Promise<readonly Fault[]> {
+    const { name, isRetired, key } = this.#relation
+    const rows = `SELECT parts, value FROM ${this.#tables.archive}
+      UNION ALL SELECT parts, value FROM _set_aside WHERE relation = ${this.#name} AND batch > 0
+      UNION ALL SELECT (r ->> 'row')::jsonb -> 1, (r ->> 'row')::jsonb -> 2
+        FROM _moving, json_array_elements(batch::json -> 'records') r WHERE relation = ${this.#name}`
+    const has = async (condition: string) =>
+      (await this.#run(`SELECT FROM (${rows}) rows WHERE ${condition} LIMIT 1`)).length > 0
     const newValue = valueWithDefaults({ ...this.#relation, columns, isRetired: false })
     const lost: string[] = []
     for (const old of this.#relation.columns.filter(({ origin }) => origin?.startsWith('field '))) {
@@ -182,7 +185,13 @@ export class ArchiveTable {
       // Containment finds the hidden fields. Showing the new value in the old way finds the changed defaults.
       const isLost = `_jsonb(${before}) IS NOT NULL AND ((${shown} <@ (${after})) IS NOT TRUE
         OR ${shown} IS DISTINCT FROM (SELECT ${shown} FROM (SELECT ${newValue} AS value) changed))`
-      if ((await this.#run(`SELECT FROM (${rows}) rows WHERE ${isLost} LIMIT 1`)).length > 0) lost.push(old.name)
+      if (await has(isLost)) lost.push(old.name)
+    }
+    for (const old of key.parts.filter((part) => typeof part !== 'string')) {
+      const type = parts.filter((part) => typeof part !== 'string').find((part) => part.name === old.name)?.type
+      if (type?.kind !== 'union' || old.type.kind !== 'union') continue
+      const removed = old.type.values.filter((value) => !type.values.includes(value)).map(literal)
+      if (removed.length > 0 && (await has(`parts ->> ${literal(old.name)} IN (${removed})`))) lost.push(old.name)
     }
     if (lost.length === 0) return []
     const values = `the archived values of ${lost.join(', ')} in ${name}`

@@ -1,11 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import {
-  ARCHIVES_PREFIX,
-  type ArchiveRecord,
-  hasSameLayout,
-  lacksLayout,
-  writeNewLayouts,
-} from '../../admin/modules/archives.ts'
+import { ARCHIVES_PREFIX } from '../../../proto/wire/modules.ts'
+import { type ArchiveRecord, hasSameLayout, lacksLayout, writeNewLayouts } from '../../admin/modules/archives.ts'
 import { key } from '../../key.ts'
 import { deleteBatch, writeProgress } from './archive-progress.ts'
 import { type Rule, timeOf } from './archive-rules.ts'
@@ -273,7 +268,7 @@ export class Archives {
     const doubts = isAhead ? losses : findFaults(relation.name, sides, { ...saved, changed: 0 })
     // The restored copy's rows may be older than a migration.
     const previous = salvages && this.#layout.previous.get(relation.name)
-    const unmigrated = previous ? await new ArchiveTable(this.#target, previous).findLostValues(relation.columns) : []
+    const unmigrated = previous ? await new ArchiveTable(this.#target, previous).findLostValues(relation) : []
     for (const { text } of [...doubts, ...unmigrated]) await table.addDoubt(text)
     if (doubts.length > 0) await table.acceptLoss(basis, saved)
     if (isReplaced || doubts.length > 0) await copies.keepLiveRows(doubts.length > 0, arriving)

@@ -196,7 +196,7 @@ export class Layout {
     if (old) this.previous.set(name, old)
     const columns = columnsOf(declared, old?.columns ?? [])
     if (old && this.#has('archive', old))
-      this.changes.push(...(await new ArchiveTable(this.#target, old).findLostValues(columns)))
+      this.changes.push(...(await new ArchiveTable(this.#target, old).findLostValues({ columns, key: relation.key })))
     for (const [at, column] of columns.entries()) {
       const before = old?.columns[at]
       if (!before?.isDeclared || column.isDeclared) continue

@@ -21,6 +21,7 @@ import { enterSchema, FORMAT, prepareSchema, readStatus, requestReload, type Sta
 import { Source, type SourceOptions } from './source.ts'
 import { Target } from './target.ts'
 
+const TEMPORARY = ['unreachable', 'timeout', 'overloaded']
 const RETRY_MS = 1_000
 /** The delay grows while PostgreSQL rejects statements, because each attempt can leave a reload's dead rows behind. */
 const RETRY_MS_MAX = 300_000
@@ -82,7 +83,7 @@ export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
       run.usesSavepoints ||= error instanceof SavepointsNeeded
       if (error instanceof SavepointsNeeded) continue
       const { code, cause } = DecreeError.from(error)
-      const isTemporary = ['unreachable', 'timeout', 'overloaded'].includes(code)
+      const isTemporary = TEMPORARY.includes(code)
       const isFatal = code === 'not_allowed' || error instanceof Refusal
       if (options.once || isFatal || (run.isStarting && !isTemporary)) throw error
       run.isStarting = false
@@ -114,12 +115,12 @@ async function connectAndFollow(options: MirrorOptions, reporter: Reporter, run:
   const source = await Source.connect(options.source)
   const stop = new AbortController()
   let target: Target | undefined
-  /** The watch outlasts an outage silently, so these calls report it. */
+  /** The watch outlasts an outage silently, so these calls report it. Without a valid module, the copy must not continue. */
   const repeat = async (intervalMs: number, subject: string, act: () => Promise<unknown>): Promise<never> => {
     for (const failures = failureLog((line) => log(`${subject}: ${line}`)); ; ) {
       await pause(intervalMs, undefined, stop)
       await act().then(failures.succeeded, (error) => {
-        if (once || stop.signal.aborted) throw error
+        if (once || stop.signal.aborted || !TEMPORARY.includes(DecreeError.from(error).code)) throw error
         failures.failed(error)
       })
     }

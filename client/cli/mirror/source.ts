@@ -4,8 +4,9 @@ import { dataModelOf } from '../../../lang/module/data-model.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
 import { SerialQueue } from '../../../proto/util/serial-queue.ts'
 import { epochAt } from '../../../proto/wire/epochs.ts'
+import { ARCHIVES_PREFIX } from '../../../proto/wire/modules.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
-import { ARCHIVES_PREFIX, type NamedDefinition, readArchives } from '../../admin/modules/archives.ts'
+import { type NamedDefinition, readArchives } from '../../admin/modules/archives.ts'
 import { listIndexes } from '../../admin/modules/indexes.ts'
 import { modulesOf, sendToLeader } from '../../admin/modules/transports.ts'
 import { createBulkRequester } from '../../admin/prefix/programs.ts'
@@ -20,7 +21,9 @@ import type { Session } from '../../session/session.ts'
 import { type FeedConsumer, openFeed } from '../../watch/feed.ts'
 import type { WatchBatch } from '../../watch/options.ts'
 import { formatPosition, isSameCluster, parsePosition, splitLineage } from '../../watch/position.ts'
-import { isPath, loadSource } from '../selected-module.ts'
+import { readSource } from '../modules/check-file.ts'
+import { isPath } from '../selected-module.ts'
+import { findContradiction } from './relations.ts'
 
 const READ_ADVICE = `mirror needs a valid token with --read "${ARCHIVES_PREFIX}"`
 const TIMEOUT_MS = 10_000
@@ -76,9 +79,25 @@ export class Source {
   }
 
   async #loadModule(): Promise<void> {
-    const { module, access, timeoutMs } = this.#options
-    const text = await loadSource(module, access, { timeoutMs })
-    if (text === this.module.text && text !== '') return
+    const { module } = this.#options
+    const advice = `to use a file or directory, pass a path such as ./${module}`
+    const text = this.readsFile
+      ? readSource(module)
+      : await this.#readDeployed(module).catch((error) =>
+          explainRejection(error, `${READ_ADVICE}; with nodes of 0.9.0, pass the path of the module's file`),
+        )
+    if (text === undefined) throw invalid(`no module ${module} is deployed; ${advice}`)
+    const loaded = text === this.module.text && text !== '' ? this.module : this.#parse(text)
+    const deployed = this.readsFile ? await this.readDeployedKeys(loaded.name) : []
+    for (const contradiction of loaded.keys.flatMap((key) => findContradiction(key, deployed) ?? []))
+      throw invalid(
+        `the deployed module has ${contradiction}; update the module's file, or pass the module's name instead`,
+      )
+    this.module = loaded
+  }
+
+  #parse(text: string): Source['module'] {
+    const { module } = this.#options
     const model = convertLanguageErrors(() => dataModelOf(text))
     if (model === undefined) throw invalid(`${module} is not a module`)
     if (model.keys.size === 0)
@@ -87,7 +106,7 @@ export class Source {
       )
     if (![model.name, ''].includes(this.module.name))
       throw invalid(`${module} no longer contains the module ${this.module.name}`)
-    this.module = { text, name: model.name, keys: [...model.keys.values()], indexes: [...model.indexes.values()] }
+    return { text, name: model.name, keys: [...model.keys.values()], indexes: [...model.indexes.values()] }
   }
 
   /** Returns the cluster's revision. Fails while a backup is being restored. */
@@ -107,11 +126,15 @@ export class Source {
     return readArchives(this.request).catch((error) => explainRejection(error, READ_ADVICE))
   }
 
-  /** Returns the keys of a deployed module, or none if it is not deployed or the token cannot read it. */
+  /** Returns the keys of a deployed module, or none if it is not deployed. Nodes of 0.9.0 show it only to administrators. */
   async readDeployedKeys(module = this.module.name): Promise<readonly DeclaredKey[]> {
+    const text = await this.#readDeployed(module).catch(ignoreDenial)
+    return text ? [...(dataModelOf(text)?.keys.values() ?? [])] : []
+  }
+
+  async #readDeployed(name: string): Promise<string | undefined> {
     const { access, timeoutMs } = this.#options
-    const deployed = await modulesOf(access).get(module, { timeoutMs }).catch(ignoreDenial)
-    return deployed ? [...(dataModelOf(deployed.source)?.keys.values() ?? [])] : []
+    return (await sendToLeader(access, { type: 'get', name, declarationsOnly: true }, timeoutMs)).modules[0]?.source
   }
 
   /** Needs an administrator's token. */

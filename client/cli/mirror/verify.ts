@@ -9,8 +9,8 @@ import { ArchiveTable } from './archive-table.ts'
 import { compareRecords, Findings } from './compare.ts'
 import { History } from './history.ts'
 import { type Acceptance, adviseOptions } from './refusal.ts'
-import { columnsOf, exchangesParts, hasSameKeys, type Relation } from './relations.ts'
-import { enterSchema, FORMAT, readSchema, readStatus } from './schema.ts'
+import { columnsOf, hasSameKeys, identifier, type Relation } from './relations.ts'
+import { checkTables, enterSchema, FORMAT, readSchema, readStatus } from './schema.ts'
 import type { Source } from './source.ts'
 import { ALL_KEYS, fillingOf, surplusRows, wrongRows } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
@@ -36,11 +36,10 @@ export async function verify(source: Source, target: Target, progress: Progress)
       findings.add(`the view ${name} shows a key that the module does not declare`)
       findings.advice = 'Run the mirror with this version of the module'
     }
-  for (const key of await source.readDeployedKeys())
-    if (relations.some((each) => !each.isRetired && exchangesParts(key, each.key))) {
-      findings.add(`the deployed module has the parts of ${key.name} in another order`)
-      findings.advice = "Update the module's file, and run the mirror"
-    }
+  await checkTables(target, relations)
+  for (const { name } of relations)
+    if ((await target.query('SELECT WHERE to_regclass($1) IS NULL', [identifier(name)])).length > 0)
+      findings.add(`the view ${name} is missing`)
   const acceptances: Acceptance[] = []
   const damaged = new Set<string>()
   for (const each of sides) {

@@ -1,9 +1,14 @@
 import { hash } from 'node:crypto'
 import { LOST, limits, orLost, type Value, valueBytes } from '../../../lang/index.ts'
 import { opened } from '../../../lang/value.ts'
-import type { DeployModuleRequest, RemoveModuleRequest, StoredModule } from '../../../proto/gen/decree/v1/store.ts'
+import type {
+  DeployModuleRequest,
+  GetModuleRequest,
+  RemoveModuleRequest,
+  StoredModule,
+} from '../../../proto/gen/decree/v1/store.ts'
 import { LEVEL, MODULE_MARKER } from '../../../proto/wire/features.ts'
-import { MODULE_LIMITS, type ModuleRequest, moduleIn, NO_MODULE } from '../../../proto/wire/modules.ts'
+import { ARCHIVES_PREFIX, MODULE_LIMITS, type ModuleRequest, moduleIn, NO_MODULE } from '../../../proto/wire/modules.ts'
 import { type Caller, isName } from '../../access/index.ts'
 import {
   decodeModule,
@@ -28,6 +33,7 @@ import { type Failure, failed, type Respond, type Result } from '../requests.ts'
 import { decodeResult } from '../sessions/result-encoding.ts'
 import { lookUp, recordResult } from '../sessions/session-records.ts'
 import { type Change, manageIndexes } from './manage-indexes.ts'
+import { withOnlyDeclarations } from './module-declarations.ts'
 import { checkNotRestoring } from './restore.ts'
 
 /** The number of removals that a retried deployment cannot undo. */
@@ -47,8 +53,9 @@ export function manageModules(
   const { layers, tokens, reads } = leaderState
   context.keepAlive?.()
   const session = sessionOfChange(request)
+  const isForMirror = request.type === 'get' && request.declarationsOnly
   const decision =
-    checkAdminAccess(tokens, caller, context) ??
+    checkAdminAccess(tokens, caller, context, isForMirror ? ARCHIVES_PREFIX : undefined) ??
     recordedResult(layers, session) ??
     checkNotRestoring(leaderState) ??
     decide(layers, request, context)
@@ -96,7 +103,7 @@ function decide(layers: Layers, request: ModuleRequest, context: ChangeContext):
     case 'list':
       return listing(layers, summaries(layers))
     case 'get':
-      return checkName(request.name) ?? listing(layers, [layers.get(FULL_MODULE_PREFIX + request.name)?.value ?? null])
+      return checkName(request.name) ?? get(layers, request)
     case 'deploy':
       return deploy(layers, request, context)
     case 'remove':
@@ -106,6 +113,11 @@ function decide(layers: Layers, request: ModuleRequest, context: ChangeContext):
     default:
       return request satisfies never
   }
+}
+
+function get(layers: Layers, { name, declarationsOnly }: GetModuleRequest): Result {
+  const stored = layers.get(FULL_MODULE_PREFIX + name)?.value ?? null
+  return listing(layers, [stored !== null && declarationsOnly ? withOnlyDeclarations(stored) : stored])
 }
 
 function deploy(layers: Layers, request: DeployModuleRequest, context: ChangeContext): Result | Change {

@@ -45,15 +45,17 @@ export function authorizeCaller(
   return caller.hash === '' ? NO_TOKEN : INVALID_TOKEN
 }
 
-/** Returns a failure if the caller may not administer the cluster, otherwise null. */
+/** Returns null if the caller may administer the cluster, or may read the prefix `orReads`. Otherwise returns a failure. */
 export function checkAdminAccess(
   tokens: Tokens | null,
   caller: Caller | undefined,
   rules: AccessRules,
+  orReads?: string,
 ): Failure | null {
   const admitted = authorizeCaller(tokens, caller, rules)
   if (admitted === undefined) return null
-  return 'code' in admitted ? admitted : NOT_ADMIN
+  if ('code' in admitted) return admitted
+  return orReads !== undefined && admitted.mayScan(orReads) ? null : NOT_ADMIN
 }
 
 const NO_TOKEN = withSubject(failed('not_allowed', 'this cluster can only be used with an access token'), TOKEN_SUBJECT)
