@@ -7,6 +7,7 @@ import { formatKey } from '../../../lang/module/signature.ts'
 import { type Match, matchRecord } from '../../../lang/module/stored-records.ts'
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import type { Value } from '../../../lang/value.ts'
+import { readAhead } from '../../../proto/util/read-ahead.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { invalid } from '../../arguments.ts'
 import type { FoundEntry } from '../../program/scan.ts'
@@ -103,7 +104,7 @@ export async function verifyRecords(
       if (cluster && onProgress)
         void fetchClusterStatus(cluster).then((servers) => (recordsMax = authoritativeStatus(servers)?.held?.entries))
       for (const { start, isWhole } of outermost(selected)) {
-        for await (const { entries } of scanInSteps(requester, start, isWhole ? { limit: 1 } : {})) {
+        for await (const { entries } of readAhead(scanInSteps(requester, start, isWhole ? { limit: 1 } : {}))) {
           for (const entry of entries) if (!isWhole || entry.key === start) check(entry)
           onProgress?.(total.records, recordsMax)
         }

@@ -1,5 +1,6 @@
 import { Option } from 'commander'
 import { quoted } from '../../../lang/tools/visible.ts'
+import { readAhead } from '../../../proto/util/read-ahead.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import type { RecoveryPoint } from '../../admin/backup/recovery.ts'
 import { withConnection } from '../../admin/diagnosis.ts'
@@ -136,7 +137,7 @@ function withScan(
   }
   if (at instanceof Date) throw new UsageError('--at with a time needs --from, the directory of a continuous backup.')
   return withRequests(given, streams, false, (request) =>
-    act((prefix, options) => scanPages(request, prefix, { ...options, at })),
+    act((prefix, options) => readAhead(scanPages(request, prefix, { ...options, at }))),
   )
 }
 
