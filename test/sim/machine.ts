@@ -180,6 +180,11 @@ export class Machine {
     return this.#pausedActions !== null
   }
 
+  /** Whether the engine has ended, and the process only waits for its last checkpoint. */
+  get isStopping(): boolean {
+    return this.#isStopping
+  }
+
   get engine(): Engine | null {
     return this.#engine
   }
