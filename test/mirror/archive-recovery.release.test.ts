@@ -647,7 +647,7 @@ test('an archive does not begin with a file whose layout differs from the deploy
   writeFileSync(path, 'module first; key entry("first", payer: string, payee: string): {at: int};')
   expect(await mirrors.untilExit(path, ...RULE, '--dry-run')).toMatchObject({ status: 0 })
   await deploy('first', 'key entry("first", sender: string, payee: string): {at: int};')
-  expect(await mirrors.once(path, ...RULE)).toMatchObject(failure('the deployed module has another layout'))
+  expect(await mirrors.once(path, ...RULE)).toMatchObject(failure('the deployed module has other parts'))
 })
 
 test('a refusal names the faults of all archives, and accepting a layout accepts no changed row', async () => {
@@ -758,7 +758,7 @@ test('a key that takes over a part of an archived layout is not complete', async
   await book('split', 0, 2)
   await mirrors.once('split', ...RULE)
   await deploy('split', entryOf('split', 'entry', 'cur: "GBP" | "JPY"') + entryOf('split', 'other'))
-  await mirrors.once('split')
+  await mirrors.once('split', '--accept-changes')
   expect((await mirrors.once('split')).stdout).toContain('archives records of other, so this view lacks them')
 })
 

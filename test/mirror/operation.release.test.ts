@@ -115,23 +115,24 @@ test('a cascading foreign key, a partition or an unlogged table stops the mirror
   expect((await mirrors.once('linked', '--verify')).stdout).toContain('the view child is missing')
 })
 
-test('a file must not show other values than the deployed module', async () => {
+test('a file may omit fields of the deployed module, but must not show other values', async () => {
   const { mirrors, deploy } = site
   const path = join(mirrors.directory, 'stale.decree')
-  writeFileSync(path, 'module stale; key pay("stale", payer: string, payee: string): {fee: int = 1};')
-  await deploy('stale', 'key pay("stale", payer: string, payee: string): {fee: int = 1, note: string?};')
+  const declaration = 'key pay("stale", payer: string, payee: string): {fee: int = 1, lines: [{cents: int?}]};'
+  writeFileSync(path, `module stale; ${declaration}`)
+  await deploy('stale', declaration.replace('fee:', 'note: string?, fee:'))
   expect(await mirrors.once(path)).toMatchObject({ status: 0 })
-  for (const [declaration, difference] of [
-    ['payee: string, payer: string): {fee: int = 1}', 'the parts of pay in another order'],
-    ['payer: string, payee: string): {fee: int = 2}', 'other defaults for pay'],
+  const rejection = { status: 1, stderr: expect.stringContaining('other parts, fields or defaults for pay') }
+  for (const [old, next] of [
+    ['payer: string, payee', 'payee: string, payer'],
+    ['"stale"', '"moved"'],
+    ['= 1', '= 2'],
+    ['cents', 'amount'],
   ] as const) {
-    await deploy('stale', `key pay("stale", ${declaration};`)
-    for (const options of [[], ['--verify']])
-      expect(await mirrors.once(path, ...options)).toMatchObject({
-        status: 1,
-        stderr: expect.stringContaining(difference),
-      })
+    await deploy('stale', declaration.replace(old, next))
+    expect(await mirrors.onceHere(path), next).toMatchObject(rejection)
   }
+  expect(await mirrors.once(path, '--verify')).toMatchObject(rejection)
 })
 
 test('a running mirror waits while its module is not deployed', async () => {

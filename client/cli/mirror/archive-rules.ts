@@ -1,9 +1,8 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import { parseKey } from '../../../lang/key-parts.ts'
 import { required } from '../../../lang/module/conform.ts'
-import { canBeSameKey } from '../../../lang/module/stored-records.ts'
 import { fieldNamed, membersOf } from '../../../lang/module/variants.ts'
-import { covers, describePartialIndexes, hasSameLayout, namedDefinition } from '../../admin/modules/archives.ts'
+import { covers, describePartialIndexes, namedDefinition } from '../../admin/modules/archives.ts'
 import { toLanguageValue } from '../../admin/modules/verify.ts'
 import { invalid } from '../../arguments.ts'
 import type { Value } from '../../value.ts'
@@ -47,9 +46,6 @@ export async function selectRules(source: Source, module: Source['module'], opti
       "other modules may have indexes that would ignore archived records; to check that, start the archive with an administrator's token"
     return partial ?? unknown
   }
-  const deployed = options.rules.length > 0 && source.readsFile ? await source.readDeployedKeys() : []
-  const isOutdated = (declared: DeclaredKey) =>
-    deployed.some((key) => canBeSameKey(key, declared)) && !deployed.some((key) => hasSameLayout(key, declared))
   const rules: Rule[] = []
   const problems = new Map<string, string>()
   for (const { key, by, ageMs } of options.rules) {
@@ -59,8 +55,6 @@ export async function selectRules(source: Source, module: Source['module'], opti
     const time = field ?? declared?.parameters.find(({ name }) => name === by)
     const partial = checksIndexes && declared ? findPartial(declared) : undefined
     if (declared === undefined) problems.set(key, `the module ${module.name} declares no key ${key}`)
-    else if (isOutdated(declared))
-      problems.set(key, `the deployed module has another layout of ${key}; update the module's file, or deploy it`)
     else if (time === undefined || required(time.type).kind !== 'int')
       problems.set(key, `${key} has no part or field ${by} of the type int`)
     else if (value.kind === 'record' && membersOf(value).some((each) => fieldNamed(each, by)?.defaultText))

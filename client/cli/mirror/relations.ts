@@ -1,7 +1,6 @@
 // Maps key declarations to SQL columns. `statements.ts` describes the tables that contain them.
 import type { DeclaredKey, Field, RecordType, Type } from '../../../lang/ast.ts'
 import { writeJson } from '../../../lang/json/write.ts'
-import { findChangedDefault } from '../../../lang/module/changed-defaults.ts'
 import { required } from '../../../lang/module/conform.ts'
 import { acceptedBy, hasDefaults } from '../../../lang/module/defaults.ts'
 import { formatKey } from '../../../lang/module/signature.ts'
@@ -145,16 +144,6 @@ export function exchangesParts(a: KeyLayout, b: KeyLayout): boolean {
   const isMoved = (name: string, at: number) =>
     b.parts.some((part, place) => typeof part !== 'string' && part.name === name && place !== at)
   return canBeSameKey(a, b) && a.parts.some((part, at) => typeof part !== 'string' && isMoved(part.name, at))
-}
-
-/** Describes why a file's `key` would show other values than the programs of the `deployed` module read. */
-export function findContradiction(key: DeclaredKey, deployed: readonly DeclaredKey[]): string | undefined {
-  const twins = deployed.filter((each) => hasSameLayout(each, key))
-  if (twins.length === 0)
-    return deployed.some((each) => exchangesParts(each, key)) ? `the parts of ${key.name} in another order` : undefined
-  const differs = ({ value }: DeclaredKey) =>
-    findChangedDefault(value, key.value) ?? findChangedDefault(key.value, value)
-  return twins.every(differs) ? `other defaults for ${key.name}` : undefined
 }
 
 /** PostgreSQL's text cannot contain U+0000. */

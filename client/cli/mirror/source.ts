@@ -23,7 +23,7 @@ import type { WatchBatch } from '../../watch/options.ts'
 import { formatPosition, isSameCluster, parsePosition, splitLineage } from '../../watch/position.ts'
 import { readSource } from '../modules/check-file.ts'
 import { isPath } from '../selected-module.ts'
-import { findContradiction } from './relations.ts'
+import { isDeployed } from './module-file.ts'
 
 const READ_ADVICE = `mirror needs a valid token with --read "${ARCHIVES_PREFIX}"`
 const TIMEOUT_MS = 10_000
@@ -89,9 +89,10 @@ export class Source {
     if (text === undefined) throw invalid(`no module ${module} is deployed; ${advice}`)
     const loaded = text === this.module.text && text !== '' ? this.module : this.#parse(text)
     const deployed = this.readsFile ? await this.readDeployedKeys(loaded.name) : []
-    for (const contradiction of loaded.keys.flatMap((key) => findContradiction(key, deployed) ?? []))
+    const stale = loaded.keys.find((key) => deployed.length > 0 && !isDeployed(key, deployed))
+    if (stale !== undefined)
       throw invalid(
-        `the deployed module has ${contradiction}; update the module's file, or pass the module's name instead`,
+        `the deployed module has other parts, fields or defaults for ${stale.name}; deploy or update the module's file, or pass the module's name instead`,
       )
     this.module = loaded
   }
@@ -127,7 +128,7 @@ export class Source {
   }
 
   /** Returns the keys of a deployed module, or none if it is not deployed. Nodes of 0.9.0 show it only to administrators. */
-  async readDeployedKeys(module = this.module.name): Promise<readonly DeclaredKey[]> {
+  async readDeployedKeys(module: string): Promise<readonly DeclaredKey[]> {
     const text = await this.#readDeployed(module).catch(ignoreDenial)
     return text ? [...(dataModelOf(text)?.keys.values() ?? [])] : []
   }

@@ -1,0 +1,27 @@
+// Compares a module's file with its deployed version. The file may omit keys and fields, but must not contradict it.
+import type { DeclaredKey, Type } from '../../../lang/ast.ts'
+import { memoize } from '../../../lang/lru.ts'
+import { required } from '../../../lang/module/conform.ts'
+import { fieldNamed, pairVariants } from '../../../lang/module/variants.ts'
+import { hasSameLayout } from '../../admin/modules/archives.ts'
+
+/** Whether one of the `deployed` keys has the layout of `key`, and all its fields with the same defaults. */
+export function isDeployed(key: DeclaredKey, deployed: readonly DeclaredKey[]): boolean {
+  return deployed.some((each) => hasSameLayout(each, key) && hasFields(key.value, each.value))
+}
+
+const hasFields = (own: Type, deployed: Type): boolean => hasFieldsOnce(required(own))(required(deployed))
+
+/** Compares each pair once, because named types are shared. A value of another type appears in `_problems`. */
+const hasFieldsOnce = memoize((own: Type) =>
+  memoize((deployed: Type): boolean => {
+    if (own.kind !== 'record' || deployed.kind !== 'record')
+      return !('of' in own && 'of' in deployed) || hasFields(own.of, deployed.of)
+    return pairVariants(own, deployed).every(([variant, twin = variant]) =>
+      variant.fields.every(({ name, type, defaultText }) => {
+        const field = fieldNamed(twin, name)
+        return field !== undefined && field.defaultText === defaultText && hasFields(type, field.type)
+      }),
+    )
+  }),
+)
