@@ -18,6 +18,10 @@ export class KnownClusters {
   readonly listeners = new Set<() => void>()
   #seen: readonly string[] = []
 
+  get hasMetSeveral(): boolean {
+    return this.#seen.length > 1
+  }
+
   /** Records a server's announcement. Returns false if the server's cluster has been replaced. */
   admit(identity: ClusterIdentity): boolean {
     if (isReplaced(identity, this.restore)) return false

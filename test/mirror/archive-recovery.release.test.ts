@@ -447,6 +447,16 @@ test("a second schema stays incomplete without Decree's key, and can archive ano
   expect(postgres.query('SELECT count(*) FROM twice2.entry')).toBe('2')
 })
 
+test('a default for an optional field needs consent, because a migration has not reached the archive', async () => {
+  const { db, mirrors, deploy } = site
+  const deployUnit = (type: string) => deploy('units', `key entry("units", id: int): {at: int, unit: ${type}};`)
+  await deployUnit('string?')
+  await db.put(key('units', 1), { at: 1_700_000_000_000 })
+  await mirrors.once('units', ...RULE)
+  await deployUnit('string = "EUR"')
+  expect(await mirrors.once('units')).toMatchObject(failure('archived values of unit in'))
+})
+
 test("a value that an archived part's union loses needs consent, because it may have been renamed", async () => {
   const { postgres, db, mirrors, deploy } = site
   const deployKinds = (kinds: string) => deploy('kinds', `key entry("kinds", kind: ${kinds}, id: int): {at: int};`)

@@ -173,6 +173,7 @@ class Run {
 
   async end(): Promise<number> {
     // Until a record needs the latest version, the mirror may not have it, and --verify would report that.
+    await this.#model.addCurrency()
     const currency = `"${this.#model.state.version.currencies.at(-1)}"`
     const hasVersion = 'SELECT FROM bank._decree_mirror WHERE strpos(relations, $1) > 0'
     await this.#workUntil('the latest version', async () => (await this.#sql.query(hasVersion, [currency])).rowCount)
@@ -271,7 +272,9 @@ class Run {
     this.#model.reach(revision, state)
     this.#site.lag()
     await this.#workDuring(running, 'run the mirror with --reload')
-    await this.#workDuring(this.#mirrors.once('bank', '--reload', '--yes'), 'is current')
+    // The restored module lacks a currency of the rows that the reload sets aside.
+    await this.#workDuring(this.#mirrors.once('bank', '--reload', '--yes', '--accept-changes'), 'is current')
+    await this.#sql.query(`UPDATE bank._archives SET doubt = NULL WHERE doubt LIKE 'the archived values of currency %'`)
     this.#start()
   }
 

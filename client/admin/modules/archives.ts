@@ -32,6 +32,8 @@ export interface Totals {
 export interface Progress extends Totals, Partial<KeyLayout> {
   /** The id of the schema that has the archive. */
   readonly copy: string
+  /** The database of that schema. A dump that is restored elsewhere has the same id. Absent in version 0.9.0. */
+  readonly database?: { readonly id: string; readonly address: string }
   /** Only records from before this time, in milliseconds, have been moved. */
   readonly before: number
   /** For each record of the last batch, 1 if it was deleted. */

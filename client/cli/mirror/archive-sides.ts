@@ -12,7 +12,8 @@ export interface RelationSides extends Sides {
   readonly foreign: ArchiveRecord | undefined
 }
 
-const isOwnedBy = ({ id, module }: Identity, archive: ArchiveRecord) => archive.module === module && archive.copy === id
+export const isOwnedBy = ({ id, module }: Identity, archive: ArchiveRecord) =>
+  archive.module === module && archive.copy === id
 
 function mayContain(archive: ArchiveRecord, module: string, { key }: Relation): boolean {
   return covers(archive, module, key) || archive.earlier?.some((layout) => canBeSameKey(layout, key)) === true

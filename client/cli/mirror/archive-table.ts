@@ -183,8 +183,8 @@ export class ArchiveTable {
       if (after === before || !(heir || old.isDeclared || isRetired)) continue
       const shown = `jsonb_strip_nulls(${before})`
       // Containment finds the hidden fields. Showing the new value in the old way finds the changed defaults.
-      const isLost = `_jsonb(${before}) IS NOT NULL AND ((${shown} <@ (${after})) IS NOT TRUE
-        OR ${shown} IS DISTINCT FROM (SELECT ${shown} FROM (SELECT ${newValue} AS value) changed))`
+      const isLost = `_jsonb(${before}) IS NOT NULL AND (${shown} <@ (${after})) IS NOT TRUE
+        OR ${shown} IS DISTINCT FROM (SELECT ${shown} FROM (SELECT ${newValue} AS value) changed)`
       if (await has(isLost)) lost.push(old.name)
     }
     for (const old of key.parts.filter((part) => typeof part !== 'string')) {

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ARCHIVES_PREFIX } from '../../../proto/wire/modules.ts'
 import { type ArchiveRecord, hasSameLayout, lacksLayout, writeNewLayouts } from '../../admin/modules/archives.ts'
+import { DecreeError } from '../../errors.ts'
 import { key } from '../../key.ts'
 import { deleteBatch, writeProgress } from './archive-progress.ts'
 import { type Rule, timeOf } from './archive-rules.ts'
@@ -53,8 +54,9 @@ export class Archives {
   readonly #counted = new Set<string>()
   /** By key, the records that stand in for Decree's until `announce` has written them. */
   readonly #recreated = new Map<string, ArchiveRecord>()
-  /** Ends with the first commit, so that it does not cover a later deployment. */
+  /** These end with the first commit, so that they do not cover a later change. */
   #acceptsLayout: boolean
+  #acceptsDatabase: boolean
   #sides: readonly RelationSides[] = []
   #unknown: readonly ArchiveRecord[] = []
   #notices: string | undefined
@@ -79,6 +81,7 @@ export class Archives {
     this.#history = history
     this.#options = options
     this.#acceptsLayout = options.accepted.includes('layout')
+    this.#acceptsDatabase = options.accepted.includes('database')
   }
 
   async #requireFsync(): Promise<void> {
@@ -90,6 +93,10 @@ export class Archives {
   async move(relation: Relation, before: number, due: readonly DueRecord[]): Promise<void> {
     const { progress } = this.#sidesOf(relation)
     if (progress === undefined) throw new Refusal(`Decree has lost its record of the archive of ${relation.name}`)
+    // The records have been read after the latest check of the layout.
+    const now = (await this.#source.readArchives()).archives.find(({ key }) => key === progress.key)
+    if (now === undefined || lacksLayout(now, relation.key) || now.database?.id !== this.#layout.database)
+      throw new DecreeError('unreachable', `Decree's record of the archive of ${relation.name} has changed`)
     await this.#send(progress, await new ArchiveTable(this.#target, relation).prepare(progress, before, due))
   }
 
@@ -108,11 +115,15 @@ export class Archives {
       // A deployed layout that the archive has adopted stays, so that it still reveals an outdated file.
       const isSuperseded = this.#acceptsLayout && !relation.isRetired && lacksLayout(progress, relation.key)
       if (isSuperseded) await writeNewLayouts(request, { ...progress, newLayouts: undefined })
-      const isOutdated = this.#recreated.delete(progress.key) || !isDeepStrictEqual(progress.parts, relation.key.parts)
-      if (isOutdated) await writeProgress(request, progress, relation.key)
+      const database = { id: this.#layout.database, address: this.#target.address }
+      const isMoved = this.#ruleOf(relation) !== undefined && progress.database?.id !== database.id
+      const isOutdated =
+        this.#recreated.delete(progress.key) || isMoved || !isDeepStrictEqual(progress.parts, relation.key.parts)
+      if (isOutdated) await writeProgress(request, isMoved ? { ...progress, database } : progress, relation.key)
       hasWritten ||= isSuperseded || isOutdated
     }
     this.#acceptsLayout = false
+    this.#acceptsDatabase = false
     if (hasWritten) await this.#read()
   }
 
@@ -146,6 +157,9 @@ export class Archives {
    */
   async reconcile(accepted: readonly Acceptance[] = [], isReplaced = false): Promise<bigint> {
     await this.#read()
+    // Only a new `Layout` can claim such an archive. The live rows may be its last copies.
+    if (this.#sides.some(({ foreign }) => foreign && this.#layout.isUnclaimed(foreign)))
+      throw new DecreeError('unreachable', 'a schema with this name in another database has begun an archive')
     const inspections = await this.#inspectAll(accepted, isReplaced)
     for (const inspection of inspections) await this.#adopt(inspection)
     if (inspections.length > 0) await this.#read()
@@ -178,7 +192,7 @@ export class Archives {
       }
     }
     const layouts = this.#layout.changes.splice(0)
-    for (const sides of all) layouts.push(...(await this.#check(sides)))
+    for (const sides of all) layouts.push(...(await this.#check(sides)), ...this.#checkDatabase(sides))
     const suspects = all.filter((sides) => this.#mustCount(sides) || sides.relation.name === needed?.name)
     await count(suspects)
     // An option applies to all archives, so a message must name all their faults.
@@ -218,15 +232,25 @@ export class Archives {
     const isOutdated = lacksLayout(progress, relation.key)
     if (isOutdated && this.#source.readsFile)
       throw new Refusal(`${text}; update the module's file, or pass the module's name instead`)
-    if (isOutdated)
-      for (const module of await this.#source.listModules())
-        if ((await this.#source.readDeployedKeys(module)).some((key) => exchangesParts(key, relation.key)))
-          throw new Refusal(`${text}, and ${module} has its parts in another order; deploy both modules with one order`)
+    const others = isOutdated ? await this.#source.listOtherModules() : []
+    if (others === undefined && this.#acceptsLayout)
+      throw new Refusal(`${text}; to compare the modules, repeat this command with an administrator's token`)
+    for (const module of others ?? [])
+      if ((await this.#source.readDeployedKeys(module)).some((key) => exchangesParts(key, relation.key)))
+        throw new Refusal(`${text}, and ${module} has its parts in another order; deploy both modules with one order`)
     if (this.#acceptsLayout) return []
     const key = { ...relation.key, parts: progress.parts ?? relation.key.parts }
     if (!hasSameLayout(key, relation.key)) return [describeLayoutChange({ ...relation, key }, declarationOf(relation))]
     const advice = 'if another module has the new layout, deploy it in this one first'
     return isOutdated ? [{ acceptance: 'layout', text: `${text} (${advice})` }] : []
+  }
+
+  /** A copy of the schema, such as staging's, agrees with Decree as well as a restored one does. */
+  #checkDatabase({ relation, progress }: RelationSides): readonly Fault[] {
+    const { id = this.#layout.database, address } = progress?.database ?? {}
+    if (id === this.#layout.database || this.#acceptsDatabase || !this.#ruleOf(relation)) return []
+    const text = `the archive of ${relation.name} is in another database, which was at ${address} (continue only if this one has replaced it)`
+    return [{ acceptance: 'database', text }]
   }
 
   async #settle(relation: Relation, batch: Batch, progress: ArchiveRecord): Promise<void> {

@@ -4,6 +4,7 @@ import { confirm, createProgress, INCOMPLETE_STATUS, NO_PROGRESS, runAndReport }
 import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Streams } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
 import type { ArchiveOptions } from './archive-rules.ts'
+import { ACCEPTANCES } from './refusal.ts'
 
 interface Options extends SharedOptions {
   readonly schema?: string
@@ -18,6 +19,7 @@ interface Options extends SharedOptions {
   readonly acceptLoss?: boolean
   readonly acceptChanges?: boolean
   readonly acceptLayout?: boolean
+  readonly acceptDatabase?: boolean
   readonly keys?: string
   readonly erase?: string
   readonly where?: string
@@ -47,8 +49,13 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
     const reload = given.rebuild ? 'rebuild' : given.reload ? 'reload' : undefined
     const erase = given.erase === undefined ? undefined : { key: given.erase, where: given.where ?? '' }
     const once = given.once === true || reload !== undefined || erase !== undefined
-    const flags = { layout: given.acceptLayout, changes: given.acceptChanges, loss: given.acceptLoss }
-    const accepted = (['layout', 'changes', 'loss'] as const).filter((each) => flags[each])
+    const flags = {
+      layout: given.acceptLayout,
+      changes: given.acceptChanges,
+      loss: given.acceptLoss,
+      database: given.acceptDatabase,
+    }
+    const accepted = ACCEPTANCES.filter((each) => flags[each])
     if (accepted.length > 0 && !once)
       throw new UsageError(`--accept-${accepted[0]} needs --once, so that it cannot hide a later fault.`)
     const keys = given.keys === '*' ? null : given.keys?.split(',')
@@ -97,6 +104,7 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
     .option('--accept-loss', 'with --once: continue although archived records, or their totals in Decree, are missing')
     .option('--accept-changes', "with --once: accept an archive's rows that SQL or the module has changed")
     .option('--accept-layout', "with --once: accept an archived key's new layout, after its migration in Decree")
+    .option('--accept-database', "with --once and --archive: accept that this database has replaced the archive's")
     .option(
       '--erase <key>',
       "delete this key's archived records that meet the condition of --where, and exit",
@@ -113,6 +121,7 @@ function archiveOptionsOf(given: Options): ArchiveOptions {
     'older-than': olderThan[0],
     'dry-run': given.dryRun,
     'accept-partial-indexes': acceptPartialIndexes,
+    'accept-database': given.acceptDatabase,
   }
   for (const [name, value] of Object.entries(flags))
     if (value && archive.length === 0) throw new UsageError(`--${name} needs --archive.`)

@@ -7,7 +7,7 @@ import type { Layout } from './layout.ts'
 import { Refusal } from './refusal.ts'
 import { literal } from './relations.ts'
 import { readSchema } from './schema.ts'
-import type { Source } from './source.ts'
+import { SEVERAL_CLUSTERS, type Source } from './source.ts'
 import { tablesOf } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 
@@ -71,8 +71,7 @@ export class History {
   /** Throws if the watch has reached a `position` about which only a new connection's `load` can decide. */
   expect(position: string): void {
     const [before, now] = [this.#position, position].map(parsePosition)
-    if (before?.revision !== 0 && !isSameCluster(before, now))
-      throw new DecreeError('unreachable', 'the servers belong to different clusters')
+    if (before?.revision !== 0 && !isSameCluster(before, now)) throw new DecreeError('unreachable', SEVERAL_CLUSTERS)
     if (hasDatabaseRestarted(this.#position, position))
       throw new DecreeError('unreachable', "the store's database has restarted, so the copy must be compared with it")
   }

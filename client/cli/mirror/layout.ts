@@ -1,6 +1,6 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import { type ArchiveRecord, covers, hasSameLayout } from '../../admin/modules/archives.ts'
-import { claimArchives } from './archive-sides.ts'
+import { claimArchives, isOwnedBy } from './archive-sides.ts'
 import { ArchiveTable } from './archive-table.ts'
 import { describeReordering, inheritFromRaw, inheritOldKeys, inheritPartNames, isReordering } from './inherit.ts'
 import { type Fault, Refusal } from './refusal.ts'
@@ -63,6 +63,8 @@ export class Layout {
   /** By name, the relations as the schema has stored them. */
   readonly previous = new Map<string, Relation>()
   readonly identity: Identity
+  /** See `readPlace`. */
+  database = ''
   /** Whether the views show this version of the module. */
   isComplete = false
   readonly #target: Target
@@ -73,7 +75,6 @@ export class Layout {
   #existing = new Map<string, string | null>()
   /** A hash of the query of `_problems`. */
   #problems: string | null = null
-  #place = ''
   #dueMs = 0
 
   private constructor(target: Target, identity: Identity, log: (line: string) => void) {
@@ -139,9 +140,11 @@ export class Layout {
         UNION ALL SELECT typname, NULL FROM pg_type WHERE typtype IN ('d', 'e') AND pg_type_is_visible(oid)`,
     )
     this.#existing = new Map(names.map(({ name, options }) => [name, options]))
-    // A dump may have omitted the data of some tables.
-    this.#place = await readPlace(this.#target)
-    if (stored.some(({ storedIn = this.#place }) => storedIn !== this.#place)) await requestReload(this.#target, true)
+    // A restore may have omitted the data of some tables, or may have replaced only some.
+    const placeOf = await this.#readPlaces()
+    const isRestored = (relation: Relation) =>
+      placeOf(relation).some((each) => relation.place?.includes(each) === false)
+    if (stored.some(isRestored)) await requestReload(this.#target, true)
     const [state] = await this.#target.query<{ problems: string | null; rebuild: boolean }>(
       'SELECT problems, rebuild FROM _decree_mirror FOR UPDATE',
     )
@@ -157,6 +160,14 @@ export class Layout {
       if (isReordering(names)) this.changes.push({ acceptance: 'layout', text: describeReordering(relation) })
       return state?.rebuild ? { ...relation, filled: '' } : relation
     })
+  }
+
+  /** Whether Decree attributes an archive to this schema, although no relation has it. */
+  isUnclaimed(archive: ArchiveRecord): boolean {
+    const isClaimed = [...this.relations.values()].some(
+      ({ isArchived, key }) => isArchived && key.name === archive.name,
+    )
+    return isOwnedBy(this.identity, archive) && !isClaimed
   }
 
   /** Whether `complete` will compute all rows of the view again. */
@@ -381,10 +392,16 @@ export class Layout {
     return false
   }
 
+  async #readPlaces() {
+    const { database, oids } = await readPlace(this.#target)
+    this.database = database
+    const tables = (name: string) => ['_decree_mirror', tableName('raw', name), tableName('typed', name)]
+    return ({ name }: Relation) => [database, ...tables(name).flatMap((table) => oids[table] ?? [])]
+  }
+
   async #save(): Promise<void> {
-    const relations = JSON.stringify(
-      Array.from(this.relations.values(), (each) => ({ ...each, storedIn: this.#place })),
-    )
+    const placeOf = await this.#readPlaces()
+    const relations = JSON.stringify(Array.from(this.relations.values(), (each) => ({ ...each, place: placeOf(each) })))
     await this.#target.query('UPDATE _decree_mirror SET relations = $1, problems = $2', [relations, this.#problems])
   }
 }

@@ -1,7 +1,8 @@
 import { DecreeError } from '../../errors.ts'
 
 /** Each is the end of an option that begins with `--accept-`. */
-export type Acceptance = 'layout' | 'changes' | 'loss'
+export const ACCEPTANCES = ['layout', 'changes', 'loss', 'database'] as const
+export type Acceptance = (typeof ACCEPTANCES)[number]
 
 /** Something about an archive that the mirror passes only if the user accepts it. */
 export interface Fault {

@@ -35,8 +35,8 @@ export interface Relation {
   /** Hashes of the SQL with which the typed table was last filled, and the view was last defined. */
   readonly filled?: string
   readonly shown?: string
-  /** The result of `readPlace` when this was stored. */
-  readonly storedIn?: string
+  /** The database and the oids of the tables when this was stored. See `readPlace`. */
+  readonly place?: readonly (string | number)[]
 }
 
 /** A declaration without its value, and without the compiler's details. */

@@ -5,7 +5,7 @@ import { quoted } from '../../../lang/tools/visible.ts'
 import { SerialQueue } from '../../../proto/util/serial-queue.ts'
 import { epochAt } from '../../../proto/wire/epochs.ts'
 import { ARCHIVES_PREFIX } from '../../../proto/wire/modules.ts'
-import type { ClusterAccess } from '../../admin/fetch-status.ts'
+import { type ClusterAccess, fetchClusterStatus } from '../../admin/fetch-status.ts'
 import { type NamedDefinition, readArchives } from '../../admin/modules/archives.ts'
 import { listIndexes } from '../../admin/modules/indexes.ts'
 import { modulesOf, sendToLeader } from '../../admin/modules/transports.ts'
@@ -26,6 +26,7 @@ import { isPath } from '../selected-module.ts'
 import { isDeployed } from './module-file.ts'
 
 const READ_ADVICE = `mirror needs a valid token with --read "${ARCHIVES_PREFIX}"`
+export const SEVERAL_CLUSTERS = 'the servers belong to different clusters'
 const TIMEOUT_MS = 10_000
 /** A copy that lags by more samples than this keeps its `current_at` until it has caught up. */
 const SAMPLES_MAX = 10_000
@@ -62,8 +63,14 @@ export class Source {
 
   private constructor(session: Session, options: SourceOptions) {
     const send = createRequester(session)
-    this.request = (program) => send(program, { timeoutMs: options.timeoutMs })
-    this.bulkRequest = createBulkRequester(session, { timeoutMs: options.timeoutMs }).request
+    // The history is checked by a watch, which can have another server than the programs.
+    const checked = <T>(response: T): T => {
+      if (session.routes.clusters.hasMetSeveral) throw new DecreeError('unreachable', SEVERAL_CLUSTERS)
+      return response
+    }
+    const bulk = createBulkRequester(session, { timeoutMs: options.timeoutMs })
+    this.request = (program) => send(program, { timeoutMs: options.timeoutMs }).then(checked)
+    this.bulkRequest = (program) => bulk.request(program).then(checked)
     this.#session = session
     this.#db = new Database(session)
     this.#options = options
@@ -94,7 +101,16 @@ export class Source {
       throw invalid(
         `the deployed module has other parts, fields or defaults for ${stale.name}; deploy or update the module's file, or pass the module's name instead`,
       )
+    if (loaded !== this.module) await this.#requireOneCluster()
     this.module = loaded
+  }
+
+  async #requireOneCluster(): Promise<void> {
+    const servers = await fetchClusterStatus(this.#options.access)
+    const byCluster = new Map(servers.flatMap((each) => (each.reached ? [[each.status.cluster, each.address]] : [])))
+    byCluster.delete('')
+    if (byCluster.size > 1)
+      throw invalid(`${SEVERAL_CLUSTERS}: ${[...byCluster.values()].join(', ')}; correct --server-ip`)
   }
 
   #parse(text: string): Source['module'] {
@@ -138,10 +154,11 @@ export class Source {
     return (await sendToLeader(access, { type: 'get', name, declarationsOnly: true }, timeoutMs)).modules[0]?.source
   }
 
-  /** Needs an administrator's token. */
-  async listModules(): Promise<readonly string[]> {
+  /** Returns the names of the other modules, or undefined unless the token is an administrator's. */
+  async listOtherModules(): Promise<readonly string[] | undefined> {
     const { access, timeoutMs } = this.#options
-    return (await modulesOf(access).list({ timeoutMs })).map(({ name }) => name)
+    const modules = await modulesOf(access).list({ timeoutMs }).catch(ignoreDenial)
+    return modules?.flatMap(({ name }) => (name === this.module.name ? [] : name))
   }
 
   /** Returns the indexes of all modules, or undefined unless the token is an administrator's. */

@@ -41,10 +41,10 @@ const SETTINGS = `SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction
  */
 export class Target {
   readonly schema: string
+  readonly address: string
   /** Names the schema and its server, for messages. */
   readonly subject: string
   readonly #client: Client
-  readonly #address: string
   readonly #lockId: string
   /** The statements that begin each transaction. */
   #begin: string
@@ -72,7 +72,7 @@ export class Target {
 
   private constructor(client: Client, address: string, schema: string) {
     this.#client = client
-    this.#address = address
+    this.address = address
     this.schema = schema
     this.subject = `the schema ${identifier(schema)} in ${address}`
     this.#lockId = `hashtextextended(${literal(`decree mirror ${schema}`)}, 0)`
@@ -87,7 +87,7 @@ export class Target {
       const state = sqlStateOf(cause)
       const isTemporary = state === null || failureKindOf(cause) === 'lost' || state === DEADLOCK
       const code = isTemporary ? 'unreachable' : state === INSUFFICIENT_PRIVILEGE ? 'not_allowed' : 'invalid_argument'
-      throw new DecreeError(code, `${this.#address}: ${describeDatabaseError(cause)}`, { cause })
+      throw new DecreeError(code, `${this.address}: ${describeDatabaseError(cause)}`, { cause })
     }
   }
 
@@ -167,7 +167,7 @@ export class Target {
     }
     this.#client.on('notice', note)
     await this.commit().finally(() => this.#client.off('notice', note))
-    if (warnings.length > 0) throw new DecreeError('unreachable', `${this.#address}: ${warnings.join('; ')}`)
+    if (warnings.length > 0) throw new DecreeError('unreachable', `${this.address}: ${warnings.join('; ')}`)
   }
 
   /** Begins a transaction whose statements all see the same state. */

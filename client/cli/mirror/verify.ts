@@ -12,7 +12,7 @@ import { type Acceptance, adviseOptions } from './refusal.ts'
 import { columnsOf, hasSameKeys, identifier, type Relation } from './relations.ts'
 import { checkTables, enterSchema, FORMAT, readSchema, readStatus } from './schema.ts'
 import type { Source } from './source.ts'
-import { ALL_KEYS, fillingOf, surplusRows, wrongRows } from './statements.ts'
+import { ALL_KEYS, fillingOf, hashOf, surplusRows, viewQuery, wrongRows } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 import { findFaults, judge } from './verdict.ts'
 
@@ -66,7 +66,9 @@ export async function verify(source: Source, target: Target, progress: Progress)
       return (await (relation.isArchived ? run() : target.withScans(run)))[0]?.n ?? 0
     }
     progress.show(`checking the columns of ${name}`)
-    if (relation.filled === fillingOf(relation) && !damaged.has(name)) {
+    if (relation.filled !== fillingOf(relation) || relation.shown !== hashOf(viewQuery(relation)))
+      findings.add(`the mirror has yet to update the columns of ${name}`)
+    else if (!damaged.has(name)) {
       const wrong = await count(`SELECT count(*) FROM (${wrongRows(relation, ALL_KEYS)}) wrong`)
       const surplus = await count(`SELECT count(*) ${surplusRows(relation, ALL_KEYS)}`)
       findings.add(

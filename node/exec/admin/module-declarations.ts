@@ -1,14 +1,15 @@
 // Reduces a stored module to the declarations of its data, which a mirror may read without an administrator's token.
 import { SourceTextError } from '../../../lang/errors.ts'
 import { Lru } from '../../../lang/lru.ts'
-import { borrow, declarationsOf } from '../../../lang/module/borrow.ts'
+import { borrow } from '../../../lang/module/borrow.ts'
+import { selectModule } from '../../../lang/tools/selected-module.ts'
 import type { Value } from '../../../lang/value.ts'
 import { decodeModule, encodeModule } from '../../codec/modules.ts'
 
 /** By the module's hash, because each mirror asks every few seconds. */
 const cache = new Lru<Uint8Array>(8 * 1024 * 1024)
 
-/** Omits the programs, the comments, and the constants that only programs use. */
+/** Omits the programs, the comments, and the types and constants that only programs use. */
 export function withOnlyDeclarations(stored: Value): Uint8Array {
   const { name, hash, deployedMs, source } = decodeModule(stored)
   const empty = { name, hash, deployedMs, programs: [], description: '', indexes: [] }
@@ -19,14 +20,36 @@ export function withOnlyDeclarations(stored: Value): Uint8Array {
 
 function declarationsIn(source: string): string {
   try {
-    const all = declarationsOf(source)
-    const data = all.filter(({ kind }) => kind !== 'program' && kind !== 'const')
-    const constants = all.filter(({ kind }) => kind === 'const')
-    const mentioned = data.flatMap(({ words }) => words.filter((_, at) => words[at + 1] !== ':'))
-    return [...data, ...borrow(constants, mentioned)].map(({ words }) => words.join(' ')).join('\n')
+    const { name, declarations } = selectModule(source)
+    const ofKind = (...kinds: string[]) => declarations.filter(({ kind }) => kinds.includes(kind))
+    const own = ofKind('key', 'index')
+    const data = [
+      ...own,
+      ...borrow(
+        ofKind('type'),
+        own.flatMap(({ words }) => words),
+      ),
+    ]
+    const constants = borrow(
+      ofKind('const'),
+      data.flatMap(({ words }) => [...defaultsIn(words)]),
+    )
+    return [`module ${name};`, ...[...data, ...constants].map(({ text }) => text)].join('\n')
   } catch (error) {
     // The leader does not check a module's source. The client reports the empty one.
     if (error instanceof SourceTextError) return ''
     throw error
+  }
+}
+
+/** Yields the words of the fields' defaults. Any other word may equal the name of a constant by chance. */
+function* defaultsIn(words: readonly string[]): Iterable<string> {
+  let depth = 0
+  let defaultDepth = Number.POSITIVE_INFINITY
+  for (const word of words) {
+    if (depth >= defaultDepth) yield word
+    if (depth === defaultDepth && (word === ',' || word === '}')) defaultDepth = Number.POSITIVE_INFINITY
+    if (depth > 0 && word === '=') defaultDepth = depth
+    depth += Number(word === '{' || word === '[') - Number(word === '}' || word === ']')
   }
 }

@@ -1,0 +1,112 @@
+// An operator confuses two stores, two databases, or two moments.
+import { expect, onTestFinished, test } from 'vitest'
+import { credentialsOf } from '../../client/access.ts'
+import { Source } from '../../client/cli/mirror/source.ts'
+import { key } from '../../client/index.ts'
+import { ProcessCluster } from '../support/cluster.ts'
+import { PATIENCE_MS } from '../support/patience.ts'
+import { PostgresServer } from '../support/postgres-server.ts'
+import { connectSql, Mirrors } from './mirrors.ts'
+import { shareSite } from './site.ts'
+
+const site = shareSite()
+const RULE = ['--archive', 'entry', '--by', 'at', '--older-than', '1h']
+const OLD = { at: 1_700_000_000_000 }
+const entryOf = (module: string) => `key entry("${module}", id: int): {at: int};`
+const failure = (text: string) => ({ status: 1, stderr: expect.stringContaining(text) })
+
+test('the mirror rejects the addresses of two clusters', async () => {
+  const { cluster, postgres, db, deploy } = site
+  await deploy('mixed', entryOf('mixed'))
+  await db.put(key('mixed', 1), OLD)
+  await using staging = await ProcessCluster.start(1)
+  await using mirrors = new Mirrors([...cluster.addresses, ...staging.addresses], postgres)
+  expect(await mirrors.once('mixed', ...RULE)).toMatchObject(failure('correct --server-ip'))
+  expect(await db.count('mixed/')).toBe(1)
+})
+
+test('a connection that meets a second cluster later fails its next program', async () => {
+  await using first = await ProcessCluster.start(1)
+  const servers = [...first.addresses, ...site.cluster.addresses]
+  const source = await Source.connect({
+    module: 'm',
+    access: { servers, credentials: credentialsOf({}) },
+    timeoutMs: PATIENCE_MS,
+  })
+  onTestFinished(() => source.close())
+  await source.readArchives()
+  await first.killAll()
+  await expect(source.readArchives()).rejects.toThrow('different clusters')
+})
+
+test('a restored schema in another database continues the archive only with consent', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('cloned', entryOf('cloned'))
+  await mirrors.once('cloned', ...RULE)
+  await using clone = await PostgresServer.start()
+  clone.query(postgres.dump('--schema', 'cloned'))
+  await db.put(key('cloned', 1), OLD)
+  mirrors.url = clone.url()
+  expect(await mirrors.once('cloned', ...RULE)).toMatchObject(failure('--once --accept-database'))
+  expect(await db.count('cloned/')).toBe(1)
+  expect(await mirrors.once('cloned', ...RULE, '--accept-database')).toMatchObject({ status: 0 })
+  expect(await mirrors.once('cloned', ...RULE)).toMatchObject({ status: 0 })
+  mirrors.url = postgres.url()
+  expect((await mirrors.once('cloned')).stderr).toMatch(new RegExp(`has moved to \\S+:${new URL(clone.url()).port}`))
+})
+
+test('a running mirror keeps the records that a namesake in another database archives', async () => {
+  const { cluster, postgres, db, deploy } = site
+  await deploy('astray', entryOf('astray'))
+  await db.put(key('astray', 1), OLD)
+  await using mirrors = new Mirrors(cluster.addresses, postgres)
+  mirrors.start('mirror', 'astray')
+  await mirrors.prints('mirror', 'is current')
+  await using wrong = await PostgresServer.start()
+  mirrors.url = wrong.url()
+  expect(await mirrors.once('astray', ...RULE)).toMatchObject({ status: 0 })
+  await expect(mirrors.died).rejects.toThrow('lacks 1 record')
+  expect(postgres.query('SELECT count(*) FROM astray._raw_entry')).toBe('1')
+})
+
+test('a single table from an earlier dump is filled again', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('single', 'key n("single"): int;')
+  await db.put('single', 1)
+  await mirrors.once('single')
+  const dump = postgres.dump('--table', 'single._typed_n')
+  await db.put('single', 2)
+  await mirrors.once('single')
+  postgres.query(`DROP TABLE single._typed_n CASCADE; ${dump}`)
+  expect(await mirrors.once('single')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT value FROM single.n')).toBe('2')
+})
+
+test('a batch that was read after a reordering of its parts stays in Decree', async () => {
+  const { cluster, postgres, db, deploy } = site
+  await using mirrors = new Mirrors(cluster.addresses, postgres)
+  await deploy('raced', 'key entry("raced", payer: string, payee: string): {at: int};')
+  await db.put('raced/ann/bob', OLD)
+  await mirrors.once('raced')
+  // The mirror creates an index on this table between its first commit and its first batch.
+  await using blocker = await connectSql(postgres)
+  await blocker.query('BEGIN; LOCK raced._raw_entry IN ROW EXCLUSIVE MODE')
+  mirrors.start('mirror', 'raced', ...RULE)
+  await mirrors.shows('SELECT count(*) FROM pg_locks WHERE NOT granted', '1')
+  await deploy('raced', 'key entry("raced", payee: string, payer: string): {at: int};')
+  await blocker.query('COMMIT')
+  await expect(mirrors.died).rejects.toThrow('--accept-layout')
+  expect(await db.count('raced/')).toBe(1)
+})
+
+test('--verify fails while a new column is empty', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('unfilled', entryOf('unfilled'))
+  await db.put(key('unfilled', 1), OLD)
+  await mirrors.once('unfilled')
+  await deploy('unfilled', entryOf('unfilled').replace('at: int', 'at: int, cents: int = 1'))
+  postgres.query(`CREATE FUNCTION public.fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE division_by_zero; END';
+    CREATE TRIGGER interrupts BEFORE UPDATE ON unfilled._typed_entry FOR EACH ROW EXECUTE FUNCTION public.fail()`)
+  expect(await mirrors.once('unfilled')).toMatchObject(failure('division_by_zero'))
+  expect((await mirrors.once('unfilled', '--verify')).stdout).toContain('has yet to update the columns of entry')
+})
