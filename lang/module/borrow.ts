@@ -27,9 +27,12 @@ export function declarationsOf(text: string) {
 /** Returns the constants, types, keys and indexes that the words mention, directly or indirectly. */
 export function borrow<T extends DeclarationText>(offered: readonly T[], words: readonly string[]): readonly T[] {
   const mentioned = new Set(words)
+  const byName = new Map<string, T[]>()
+  for (const each of offered)
+    if (each.kind !== 'program') byName.set(each.name, [...(byName.get(each.name) ?? []), each])
   const borrowed: T[] = []
   for (const word of mentioned) {
-    for (const declaration of offered.filter(({ kind, name }) => name === word && kind !== 'program')) {
+    for (const declaration of byName.get(word) ?? []) {
       borrowed.push(declaration)
       for (const each of declaration.words) mentioned.add(each)
     }

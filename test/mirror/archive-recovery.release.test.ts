@@ -460,16 +460,22 @@ test('a default for an optional field needs consent, because a migration has not
 test("a value that an archived part's union loses needs consent, because it may have been renamed", async () => {
   const { postgres, db, mirrors, deploy } = site
   const deployKinds = (kinds: string) => deploy('kinds', `key entry("kinds", kind: ${kinds}, id: int): {at: int};`)
-  await deployKinds('"in" | "out" | "unused"')
+  await deployKinds('string')
   await db.put(key('kinds', 'in', 1), { at: 1_700_000_000_000 })
   await mirrors.once('kinds', ...RULE)
-  await deployKinds('"in" | "out"')
-  expect(await mirrors.once('kinds')).toMatchObject({ status: 0 })
+  await deployKinds('"out" | "unused"')
+  expect(await mirrors.once('kinds')).toMatchObject(failure('archived values of kind in'))
+  for (const kinds of ['"in" | "out" | "unused"', '"in" | "out"']) {
+    await deployKinds(kinds)
+    expect(await mirrors.once('kinds')).toMatchObject({ status: 0 })
+  }
   await deployKinds('"credit" | "out"')
   expect(await mirrors.once('kinds')).toMatchObject(failure('archived values of kind in'))
   postgres.query(`UPDATE kinds._archive_entry SET parts = parts || '{"kind": "credit"}'`)
   expect(await mirrors.once('kinds', '--accept-changes')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT kind FROM kinds.entry')).toBe('credit')
+  await db.put(key('kinds', 'credit', 1), { at: 1_700_000_000_000 })
+  expect(await mirrors.once('kinds', ...RULE), 'a migrated copy').toMatchObject({ status: 5 })
 })
 
 test('an erasure does not guess which archive a reused name means', async () => {

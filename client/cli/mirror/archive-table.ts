@@ -1,7 +1,7 @@
 import type { ArchiveRecord, Totals } from '../../admin/modules/archives.ts'
 import { describeReordering, isReordering } from './inherit.ts'
 import type { Fault } from './refusal.ts'
-import { literal, type Relation } from './relations.ts'
+import { literal, narrowedParts, type Relation } from './relations.ts'
 import { CURRENT_HASH, rowHash, tablesOf, valueWithDefaults } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 import { type Basis, type Batch, type Count, numberAfter } from './verdict.ts'
@@ -166,8 +166,8 @@ export class ArchiveTable {
   }
 
   /** Finds the archived values that a new version would hide or change. A removal may be half of a rename. */
-  async findLostValues({ columns, key: { parts } }: Pick<Relation, 'columns' | 'key'>): Promise<readonly Fault[]> {
-    const { name, isRetired, key } = this.#relation
+  async findLostValues({ columns, key }: Pick<Relation, 'columns' | 'key'>): Promise<readonly Fault[]> {
+    const { name, isRetired } = this.#relation
     const rows = `SELECT parts, value FROM ${this.#tables.archive}
       UNION ALL SELECT parts, value FROM _set_aside WHERE relation = ${this.#name} AND batch > 0
       UNION ALL SELECT (r ->> 'row')::jsonb -> 1, (r ->> 'row')::jsonb -> 2
@@ -187,12 +187,7 @@ export class ArchiveTable {
         OR ${shown} IS DISTINCT FROM (SELECT ${shown} FROM (SELECT ${newValue} AS value) changed)`
       if (await has(isLost)) lost.push(old.name)
     }
-    for (const old of key.parts.filter((part) => typeof part !== 'string')) {
-      const type = parts.filter((part) => typeof part !== 'string').find((part) => part.name === old.name)?.type
-      if (type?.kind !== 'union' || old.type.kind !== 'union') continue
-      const removed = old.type.values.filter((value) => !type.values.includes(value)).map(literal)
-      if (removed.length > 0 && (await has(`parts ->> ${literal(old.name)} IN (${removed})`))) lost.push(old.name)
-    }
+    for (const { name, isLost } of narrowedParts(this.#relation.key, key)) if (await has(isLost)) lost.push(name)
     if (lost.length === 0) return []
     const values = `the archived values of ${lost.join(', ')} in ${name}`
     // Only an accepted run can finish a pending batch, and SQL cannot migrate the archive before that.

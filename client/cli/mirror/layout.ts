@@ -13,6 +13,7 @@ import {
   identifier,
   literal,
   matchRelations,
+  narrowedParts,
   type Relation,
   storedKeyOf,
   undeclared,
@@ -214,9 +215,8 @@ export class Layout {
       const change = before.name === column.name ? 'is no longer declared' : `has a new type, and is now ${column.name}`
       this.#log(`${name}.${before.name} ${change}; it becomes NULL, and _problems lists the views that still read it`)
     }
-    const hasOldKeys =
-      old !== undefined &&
-      (old.hasOldKeys === true || (relation.isArchived === true && !hasSameLayout(old.key, declared)))
+    const hasOtherKeys = old && (!hasSameLayout(old.key, declared) || narrowedParts(old.key, declared).length > 0)
+    const hasOldKeys = old?.hasOldKeys === true || (relation.isArchived === true && hasOtherKeys === true)
     const wanted = { ...old, ...relation, isRetired: false, columns, hasOldKeys }
     this.keys.push(declarationOf(wanted, declared.value))
     if (!old || old.isRetired || !hasSameKeys(old.key, declared) || !this.#has('raw', old))

@@ -139,6 +139,19 @@ export function hasSameKeys(a: StoredKey, b: StoredKey): boolean {
   return JSON.stringify(partsOf(a)) === JSON.stringify(partsOf(b))
 }
 
+/** Returns the parts whose unions in `next` lack some earlier values, each with an SQL condition for the rows that have one. */
+export function narrowedParts(old: KeyLayout, next: KeyLayout) {
+  const [before = [], after = []] = [old, next].map(({ parts }) => parts.filter((part) => typeof part !== 'string'))
+  return after.flatMap(({ name, type }) => {
+    const earlier = before.find((part) => part.name === name)?.type
+    if (type.kind !== 'union' || earlier === undefined) return []
+    const value = `parts ->> ${literal(name)}`
+    if (earlier.kind !== 'union') return { name, isLost: `${value} NOT IN (${type.values.map(literal)})` }
+    const removed = earlier.values.filter((each) => !type.values.includes(each))
+    return removed.length > 0 ? { name, isLost: `${value} IN (${removed.map(literal)})` } : []
+  })
+}
+
 /** Whether two declarations can produce the same key, but have a part's name in different places. */
 export function exchangesParts(a: KeyLayout, b: KeyLayout): boolean {
   const isMoved = (name: string, at: number) =>
