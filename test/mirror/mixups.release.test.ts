@@ -1,10 +1,13 @@
 // An operator confuses two stores, two databases, or two moments.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
 import { Source } from '../../client/cli/mirror/source.ts'
 import { key } from '../../client/index.ts'
+import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
-import { PATIENCE_MS } from '../support/patience.ts'
+import { connect, PATIENCE_MS } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { connectSql, Mirrors } from './mirrors.ts'
 import { shareSite } from './site.ts'
@@ -48,7 +51,12 @@ test('a restored schema in another database continues the archive only with cons
   await db.put(key('cloned', 1), OLD)
   mirrors.url = clone.url()
   expect(await mirrors.once('cloned', ...RULE)).toMatchObject(failure('--once --accept-database'))
+  await using snapshot = await PostgresServer.start('', postgres)
+  snapshot.query('SELECT pg_promote()')
+  mirrors.url = snapshot.url()
+  expect(await mirrors.once('cloned', ...RULE)).toMatchObject(failure('--once --accept-database'))
   expect(await db.count('cloned/')).toBe(1)
+  mirrors.url = clone.url()
   expect(await mirrors.once('cloned', ...RULE, '--accept-database')).toMatchObject({ status: 0 })
   expect(await mirrors.once('cloned', ...RULE)).toMatchObject({ status: 0 })
   mirrors.url = postgres.url()
@@ -80,6 +88,39 @@ test('a single table from an earlier dump is filled again', async () => {
   postgres.query(`DROP TABLE single._typed_n CASCADE; ${dump}`)
   expect(await mirrors.once('single')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT value FROM single.n')).toBe('2')
+})
+
+test('a table that is swapped for a copy stops the mirror, and --rebuild makes the view read the copy', async () => {
+  const { cluster, postgres, db, deploy } = site
+  await deploy('swapped', 'key n("swapped"): int;')
+  await using mirrors = new Mirrors(cluster.addresses, postgres)
+  mirrors.start('mirror', 'swapped')
+  await mirrors.prints('mirror', 'is current')
+  postgres.query(`BEGIN; SET search_path = swapped; ALTER TABLE _typed_n RENAME TO old;
+    CREATE TABLE _typed_n (LIKE old INCLUDING ALL); COMMIT`)
+  await db.put('swapped', 1)
+  await expect(mirrors.died).rejects.toThrow('its view reads the old one; run --rebuild')
+  expect(await mirrors.once('swapped', '--rebuild')).toMatchObject({ status: 0 })
+  expect(postgres.query('DROP TABLE swapped.old; SELECT value FROM swapped.n')).toBe('DROP TABLE\n1')
+})
+
+test("a store's restarted database may be a snapshot, so it is another store if it has other servers", async () => {
+  await using database = await PostgresServer.start()
+  const path = join(site.mirrors.directory, 'forked.decree')
+  writeFileSync(path, 'module forked; key n("n"): int;')
+  const mirrorFrom = async (servers: readonly string[]) => {
+    await database.kill('SIGINT')
+    await database.start()
+    await using store = ProcessCluster.gateways(servers, database.url())
+    await using db = await connect({ servers: store.addresses })
+    await db.put('n', 1)
+    await using mirrors = new Mirrors(servers, site.postgres)
+    return await mirrors.once(path)
+  }
+  const [production = '', staging = ''] = await freeAddresses(2)
+  expect(await mirrorFrom([production])).toMatchObject({ status: 0 })
+  expect(await mirrorFrom([staging])).toMatchObject(failure('run the mirror with --reload'))
+  expect(await mirrorFrom([production])).toMatchObject({ status: 0 })
 })
 
 test('a batch that was read after a reordering of its parts stays in Decree', async () => {

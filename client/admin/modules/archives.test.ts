@@ -61,12 +61,15 @@ test('another module may declare and drop the key, but not with other parts or a
   expect(await findings('audit', summed, summed), 'once it is accepted').toEqual([0, 0])
 })
 
-test('a default of an archived key can be added, but not changed, because deploy cannot see the archived records', async () => {
+test('only a new field of an archived key can get a default, because deploy cannot see the archived records', async () => {
   const version = (field: string) => modelOf(PAYMENT.replace('int}', `int${field}}`))
   const archive = { module: 'ledger', name: 'payment', records: 1 } as ArchiveRecord
   const changes = async (before: string, after: string) =>
     findArchiveChanges([archive], 'ledger', await version(before), await version(after)).defaults
   expect(await changes('', ', fee: int = 0')).toEqual([])
+  expect(await changes(', fee: int?', ', fee: int = 0')).toEqual([
+    'records in the archive of ledger.payment may lack the value.fee, and would get the default 0',
+  ])
   expect(await changes(', fee: int = 0', ', fee: int')).toEqual([
     'records in the archive of ledger.payment may rely on the default 0 for the value.fee',
   ])

@@ -161,11 +161,15 @@ export function findArchiveChanges(
     const hasReturned = archive.newLayouts?.length === 0 && related.length > 0
     if (changed.length > 0 || (isOwn && (isGone || hasReturned)))
       affected.push({ ...archive, newLayouts: (changed.length > 0 ? changed : related).map(layoutOf) })
-    const lost = related
-      .map((key) => old && archive.records > 0 && findChangedDefault(old.value, key.value))
-      .find(Boolean)
-    if (lost) defaults.push(`records in ${subject} may rely on ${lost.before} for the value${lost.path}`)
     indexes.push(...describePartialIndexes({ parts }, added.map(namedDefinition)))
+    if (old === undefined || archive.records === 0) continue
+    for (const { value } of related) {
+      const lost = findChangedDefault(old.value, value)
+      const gained = findChangedDefault(value, old.value)
+      if (lost) defaults.push(`records in ${subject} may rely on ${lost.before} for the value${lost.path}`)
+      else if (gained)
+        defaults.push(`records in ${subject} may lack the value${gained.path}, and would get ${gained.before}`)
+    }
   }
   return { layouts, indexes, defaults, affected }
 }

@@ -95,7 +95,7 @@ export class Archives {
     if (progress === undefined) throw new Refusal(`Decree has lost its record of the archive of ${relation.name}`)
     // The records have been read after the latest check of the layout.
     const now = (await this.#source.readArchives()).archives.find(({ key }) => key === progress.key)
-    if (now === undefined || lacksLayout(now, relation.key) || now.database?.id !== this.#layout.database)
+    if (now === undefined || lacksLayout(now, relation.key) || !this.#isHere(now))
       throw new DecreeError('unreachable', `Decree's record of the archive of ${relation.name} has changed`)
     await this.#send(progress, await new ArchiveTable(this.#target, relation).prepare(progress, before, due))
   }
@@ -115,16 +115,25 @@ export class Archives {
       // A deployed layout that the archive has adopted stays, so that it still reveals an outdated file.
       const isSuperseded = this.#acceptsLayout && !relation.isRetired && lacksLayout(progress, relation.key)
       if (isSuperseded) await writeNewLayouts(request, { ...progress, newLayouts: undefined })
-      const database = { id: this.#layout.database, address: this.#target.address }
-      const isMoved = this.#ruleOf(relation) !== undefined && progress.database?.id !== database.id
+      const isMoved = this.#ruleOf(relation) !== undefined && !this.#isHere(progress)
       const isOutdated =
         this.#recreated.delete(progress.key) || isMoved || !isDeepStrictEqual(progress.parts, relation.key.parts)
-      if (isOutdated) await writeProgress(request, isMoved ? { ...progress, database } : progress, relation.key)
+      if (isOutdated)
+        await writeProgress(request, isMoved ? { ...progress, database: this.#database } : progress, relation.key)
       hasWritten ||= isSuperseded || isOutdated
     }
     this.#acceptsLayout = false
     this.#acceptsDatabase = false
     if (hasWritten) await this.#read()
+  }
+
+  /** A snapshot of a server's disk has the same id, so the address counts too. */
+  get #database() {
+    return { id: this.#layout.database, address: this.#target.address }
+  }
+
+  #isHere({ database }: ArchiveRecord): boolean {
+    return isDeepStrictEqual(database, this.#database)
   }
 
   #firstProgress({ key: { name } }: Relation): ArchiveRecord {
@@ -247,9 +256,8 @@ export class Archives {
 
   /** A copy of the schema, such as staging's, agrees with Decree as well as a restored one does. */
   #checkDatabase({ relation, progress }: RelationSides): readonly Fault[] {
-    const { id = this.#layout.database, address } = progress?.database ?? {}
-    if (id === this.#layout.database || this.#acceptsDatabase || !this.#ruleOf(relation)) return []
-    const text = `the archive of ${relation.name} is in another database, which was at ${address} (continue only if this one has replaced it)`
+    if (!progress?.database || this.#isHere(progress) || this.#acceptsDatabase || !this.#ruleOf(relation)) return []
+    const text = `the archive of ${relation.name} may be in another database, which was at ${progress.database.address} (do not continue in a copy of it)`
     return [{ acceptance: 'database', text }]
   }
 

@@ -104,7 +104,7 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
     .option('--accept-loss', 'with --once: continue although archived records, or their totals in Decree, are missing')
     .option('--accept-changes', "with --once: accept an archive's rows that SQL or the module has changed")
     .option('--accept-layout', "with --once: accept an archived key's new layout, after its migration in Decree")
-    .option('--accept-database', "with --once and --archive: accept that this database has replaced the archive's")
+    .option('--accept-database', 'with --once and --archive: accept that the archive has another database or URL now')
     .option(
       '--erase <key>',
       "delete this key's archived records that meet the condition of --where, and exit",

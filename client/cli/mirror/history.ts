@@ -25,6 +25,7 @@ export class History {
   readonly #source: Source
   readonly #target: Target
   #hasNotedRows = false
+  #hasStoredServers = false
 
   constructor(source: Source, target: Target, confirm: Confirm) {
     this.#source = source
@@ -34,13 +35,15 @@ export class History {
 
   /** The schema must exist, in any format. With `progress`, the caller has the lock, so the records can be compared. */
   async load(isReloading: boolean, progress?: Progress): Promise<void> {
-    const [status] = await this.#target.query<{ position: string }>(
-      `SELECT coalesce(to_jsonb(s) ->> 'history', position) AS position FROM _status s`,
+    const [status] = await this.#target.query<{ position: string; servers: readonly string[] | null }>(
+      `SELECT coalesce(to_jsonb(s) ->> 'history', position) AS position, to_jsonb(m) -> 'servers' AS servers FROM _status s, _decree_mirror m`,
     )
     this.#position = status?.position ?? '0'
     const { isSame, current } = await this.#source.compareHistory(this.#position)
     const isInDoubt = isSame && progress !== undefined && hasDatabaseRestarted(this.#position, current)
-    this.isReplaced = !isSame || (isInDoubt && !(await this.#hasSameRecords(progress)))
+    // A snapshot of that database's disk has the same records too, but other servers.
+    const isElsewhere = status?.servers?.some((address) => this.#source.servers.includes(address)) === false
+    this.isReplaced = !isSame || (isInDoubt && (isElsewhere || !(await this.#hasSameRecords(progress))))
     if (this.isReplaced && !isReloading) throw this.#refusal()
     this.#position = current
   }
@@ -105,6 +108,9 @@ export class History {
         : ''
       await this.#confirm(`The reload ${effect}, and give the other rows this store's values.${hint}`, 'reload')
     }
+    if (!this.#hasStoredServers)
+      await this.#target.query('UPDATE _decree_mirror SET servers = $1', [this.#source.servers])
+    this.#hasStoredServers = true
     this.#position = position
     this.isReplaced = false
     this.#hasNotedRows = false

@@ -149,7 +149,8 @@ export class Layout {
     const [state] = await this.#target.query<{ problems: string | null; rebuild: boolean }>(
       'SELECT problems, rebuild FROM _decree_mirror FOR UPDATE',
     )
-    this.#problems = state?.problems ?? null
+    // A view follows a table that was renamed, instead of reading its replacement.
+    this.#problems = stored.some(isRestored) ? null : (state?.problems ?? null)
     if (state?.rebuild) await this.#target.query('UPDATE _decree_mirror SET rebuild = false')
     const checked: Relation[] = []
     for (const relation of stored) {
@@ -159,7 +160,7 @@ export class Layout {
     return checked.map(inheritPartNames).map(({ relation, names }) => {
       if (names.size > 0) this.formerParts.set(relation.name, names)
       if (isReordering(names)) this.changes.push({ acceptance: 'layout', text: describeReordering(relation) })
-      return state?.rebuild ? { ...relation, filled: '' } : relation
+      return state?.rebuild ? { ...relation, filled: '', ...(isRestored(relation) && { shown: '' }) } : relation
     })
   }
 

@@ -112,7 +112,7 @@ function toFormat2(schema: string): readonly string[] {
 
 const TO_FORMAT_3 = [
   'ALTER TABLE _status ADD history text; UPDATE _status SET history = position',
-  'ALTER TABLE _decree_mirror ADD keys text[]; UPDATE _decree_mirror SET format = 3',
+  'ALTER TABLE _decree_mirror ADD keys text[], ADD servers text[]; UPDATE _decree_mirror SET format = 3',
   `ALTER TABLE _archives ADD doubt text, ADD moved bigint NOT NULL DEFAULT 0, ADD skipped jsonb NOT NULL DEFAULT '[]',
     ADD next bigint NOT NULL DEFAULT 0, ADD counted oid;
     UPDATE _archives SET moved = records, archived_before = CASE WHEN batch > 0 THEN archived_before END`,
@@ -169,14 +169,21 @@ export async function readSchema(target: Target) {
  * within a partition. No trigger reports the rows that a foreign key changes in the mirror's own session.
  */
 export async function checkTables(target: Target, relations: readonly Relation[]): Promise<void> {
+  const tables = relations.map(tablesOf)
   const [found] = await target.query<{ name: string; fault: string }>(
-    `SELECT name, fault FROM unnest($1::text[]) name JOIN pg_class c ON c.oid = to_regclass(name), LATERAL (
+    `SELECT name, fault FROM unnest($1::text[], $2::text[]) t (name, view) JOIN pg_class c ON c.oid = to_regclass(name), LATERAL (
         SELECT 'is unlogged, so a crash would empty it; make it logged, and run --rebuild' WHERE relpersistence <> 'p'
         UNION ALL SELECT 'has partitions; move its rows to an ordinary table' FROM pg_inherits WHERE inhparent = c.oid
         UNION ALL SELECT format('has the foreign key %I, which would change or delete its rows; drop that', conname)
           FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f' AND NOT ARRAY[confdeltype, confupdtype] <@ '{a,r}'
+        UNION ALL SELECT 'has been replaced, and its view reads the old one; run --rebuild' FROM pg_rewrite r
+          WHERE ev_class = to_regclass(view)
+            AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = r.tableoid AND objid = r.oid AND refobjid = c.oid)
       ) faults (fault)`,
-    [[...relations.flatMap((relation) => Object.values(tablesOf(relation))), ...PRIVATE_TABLES]],
+    [
+      [...tables.map(({ typed }) => typed), ...tables.flatMap(({ raw, archive }) => [raw, archive]), ...PRIVATE_TABLES],
+      relations.map(({ name, shown }) => (shown ? identifier(name) : null)),
+    ],
   )
   if (found !== undefined) throw new Refusal(`the table ${found.name} of ${target.subject} ${found.fault}`)
 }

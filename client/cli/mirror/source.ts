@@ -76,6 +76,10 @@ export class Source {
     this.#options = options
   }
 
+  get servers(): readonly string[] {
+    return this.#options.access.servers
+  }
+
   get readsFile(): boolean {
     return isPath(this.#options.module)
   }
