@@ -1,7 +1,7 @@
 // An operator confuses two stores, two databases, or two moments.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
 import { Source } from '../../client/cli/mirror/source.ts'
 import { key } from '../../client/index.ts'
@@ -18,6 +18,15 @@ const OLD = { at: 1_700_000_000_000 }
 const entryOf = (module: string) => `key entry("${module}", id: int): {at: int};`
 const failure = (text: string) => ({ status: 1, stderr: expect.stringContaining(text) })
 
+async function connectSource(module: string, servers: readonly string[]) {
+  const source = await Source.connect({
+    module,
+    access: { servers, credentials: credentialsOf({}) },
+    timeoutMs: PATIENCE_MS,
+  })
+  return Object.assign(source, { [Symbol.asyncDispose]: () => source.close() })
+}
+
 test('the mirror rejects the addresses of two clusters', async () => {
   const { cluster, postgres, db, deploy } = site
   await deploy('mixed', entryOf('mixed'))
@@ -30,16 +39,24 @@ test('the mirror rejects the addresses of two clusters', async () => {
 
 test('a connection that meets a second cluster later fails its next program', async () => {
   await using first = await ProcessCluster.start(1)
-  const servers = [...first.addresses, ...site.cluster.addresses]
-  const source = await Source.connect({
-    module: 'm',
-    access: { servers, credentials: credentialsOf({}) },
-    timeoutMs: PATIENCE_MS,
-  })
-  onTestFinished(() => source.close())
+  await using source = await connectSource('m', [...first.addresses, ...site.cluster.addresses])
   await source.readArchives()
   await first.killAll()
   await expect(source.readArchives()).rejects.toThrow('different clusters')
+})
+
+test('the copy does not count as current while the module has not been checked', async () => {
+  await site.deploy('unchecked', entryOf('unchecked'))
+  await using source = await connectSource('unchecked', site.cluster.addresses)
+  await source.loadModule()
+  const laterMs = performance.now() + 60_000
+  const revision = await source.sampleRevision()
+  const clock = vi.spyOn(performance, 'now').mockReturnValue(laterMs)
+  onTestFinished(() => clock.mockRestore())
+  await source.sampleRevision()
+  expect(source.currentAtMs(revision)).toBeLessThan(laterMs)
+  await source.loadModule()
+  expect(source.currentAtMs(revision)).toBe(laterMs)
 })
 
 test('a restored schema in another database continues the archive only with consent', async () => {

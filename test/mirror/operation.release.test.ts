@@ -135,6 +135,24 @@ test('a file may omit fields of the deployed module, but must not show other val
   expect(await mirrors.once(path, '--verify')).toMatchObject(rejection)
 })
 
+test('a file empties a view or column of the deployed module only with consent', async () => {
+  const { mirrors, deploy } = site
+  const path = join(mirrors.directory, 'fewer.decree')
+  const first = 'key a("fewer-a"): {n: int?, m: int};'
+  const second = 'key b("fewer-b"): int;'
+  const run = (keys: string, ...options: string[]) => {
+    writeFileSync(path, `module fewer; ${keys}`)
+    return mirrors.onceHere(path, ...options)
+  }
+  await deploy('fewer', first + second)
+  await mirrors.onceHere('fewer')
+  expect((await run(first)).stderr).toContain('lacks values of b')
+  expect((await run(first.replace('n: int?,', '') + second)).stderr).toContain('lacks values of a')
+  expect(await run(first + second, '--keys', 'a')).toMatchObject({ status: 0 })
+  for (const options of [['--accept-changes'], []])
+    expect(await run(first.replace('n: int?,', ''), ...options)).toMatchObject({ status: 0 })
+})
+
 test('a running mirror waits while its module is not deployed', async () => {
   const { postgres, db, mirrors, deploy, cluster } = site
   await deploy('gone', 'key n("gone"): int;')

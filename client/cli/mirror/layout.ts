@@ -95,6 +95,7 @@ export class Layout {
     const { identity, relations, selected } = await readSchema(target)
     const layout = new Layout(target, identity, log)
     const stored = claimArchives(identity, await layout.#load(relations), archives, keys)
+    for (const old of stored) layout.previous.set(old.name, old)
     const isSelected = (name: string) => keys.some((key) => key.name === name) && (selected?.includes(name) ?? true)
     for (const name of [...(selected ?? []), ...archived])
       if (!isSelected(name))
@@ -206,7 +207,6 @@ export class Layout {
   async #adopt(relation: Omit<Relation, 'columns'>, declared: DeclaredKey, old: Relation | undefined) {
     const { name } = relation
     this.names.set(declared.name, name)
-    if (old) this.previous.set(name, old)
     const columns = columnsOf(declared, old?.columns ?? [])
     if (old && this.#has('archive', old))
       this.changes.push(...(await new ArchiveTable(this.#target, old).findLostValues({ columns, key: relation.key })))

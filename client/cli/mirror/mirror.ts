@@ -15,6 +15,7 @@ import { Copy, SavepointsNeeded } from './copy.ts'
 import { follow } from './follow.ts'
 import { type Confirm, History } from './history.ts'
 import { Layout } from './layout.ts'
+import { findOmissions } from './module-file.ts'
 import type { Reporter } from './part-writer.ts'
 import { type Acceptance, Refusal } from './refusal.ts'
 import { enterSchema, FORMAT, prepareSchema, readStatus, requestReload, type Status } from './schema.ts'
@@ -186,7 +187,7 @@ async function followVersions(
   const { schema } = target
   const { log } = reporter
   for (;;) {
-    const { module } = source
+    const { module, deployed } = source
     const beganMs = performance.now()
     await source.sampleRevision()
     const { rules, problems } = await selectRules(source, module, archive)
@@ -194,6 +195,7 @@ async function followVersions(
     for (const problem of problems.values()) reporter.log(`archiving is suspended, because ${problem}`)
     const archived = rules.map(({ key }) => key)
     const layout = await Layout.open(target, module.keys, archived, (await source.readArchives()).archives, log)
+    layout.changes.push(...findOmissions(layout.previous.values(), module.keys, deployed))
     if (history.isReplaced) await history.noteRows(layout)
     const copy = await Copy.open(target, layout, run.usesSavepoints)
     const options = { rules, problems, accepted: run.isStarting ? accepted : [], log }

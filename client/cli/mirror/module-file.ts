@@ -4,10 +4,31 @@ import { memoize } from '../../../lang/lru.ts'
 import { required } from '../../../lang/module/conform.ts'
 import { fieldNamed, pairVariants } from '../../../lang/module/variants.ts'
 import { hasSameLayout } from '../../admin/modules/archives.ts'
+import type { Fault } from './refusal.ts'
+import { columnsOf, type Relation } from './relations.ts'
 
 /** Whether one of the `deployed` keys has the layout of `key`, and all its fields with the same defaults. */
 export function isDeployed(key: DeclaredKey, deployed: readonly DeclaredKey[]): boolean {
   return deployed.some((each) => hasSameLayout(each, key) && hasFields(key.value, each.value))
+}
+
+/** Finds the views whose columns the file's `keys` would empty, although they are deployed. */
+export function findOmissions(
+  stored: Iterable<Relation>,
+  keys: readonly DeclaredKey[],
+  deployed: readonly DeclaredKey[],
+): readonly Fault[] {
+  return [...stored].flatMap(({ name, key, columns }) => {
+    const originsIn = (all: readonly DeclaredKey[]) =>
+      new Set(all.flatMap((each) => (hasSameLayout(each, key) ? columnsOf(each, []) : [])).map(({ origin }) => origin))
+    const wanted = originsIn(deployed)
+    if (wanted.size > 0) for (const origin of originsIn(keys)) wanted.delete(origin)
+    if (!columns.some(({ isDeclared, origin }) => isDeclared && wanted.has(origin))) return []
+    return {
+      acceptance: 'changes',
+      text: `the module's file lacks values of ${name} that are still deployed (it may be outdated)`,
+    }
+  })
 }
 
 const hasFields = (own: Type, deployed: Type): boolean => hasFieldsOnce(required(own))(required(deployed))

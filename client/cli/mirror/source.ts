@@ -28,6 +28,8 @@ import { isDeployed } from './module-file.ts'
 const READ_ADVICE = `mirror needs a valid token with --read "${ARCHIVES_PREFIX}"`
 export const SEVERAL_CLUSTERS = 'the servers belong to different clusters'
 const TIMEOUT_MS = 10_000
+/** `current_at` stands still if the module cannot be checked for this long. Programs may still reach the leader through a follower. */
+const MODULE_AGE_MS_MAX = 10_000
 /** A copy that lags by more samples than this keeps its `current_at` until it has caught up. */
 const SAMPLES_MAX = 10_000
 
@@ -42,6 +44,8 @@ export interface SourceOptions {
 export class Source {
   /** The version that `loadModule` last found. The object is replaced only if the text has changed. */
   module = { text: '', name: '', keys: [] as readonly DeclaredKey[], indexes: [] as readonly DeclaredIndex[] }
+  /** If the module comes from a file, the keys of its deployed version. */
+  deployed: readonly DeclaredKey[] = []
   readonly request: Request
   /** Like `request`, but rests between programs. Its calls must not overlap. */
   readonly bulkRequest: Request
@@ -51,6 +55,7 @@ export class Source {
   /** Revisions of the cluster, with the times at which they were requested. */
   readonly #samples: { readonly revision: bigint; readonly atMs: number }[] = []
   readonly #loads = new SerialQueue()
+  #loadedAtMs = 0
 
   static async connect({ module, access, timeoutMs = TIMEOUT_MS }: SourceOptions): Promise<Source> {
     const session = await connectSession(
@@ -107,6 +112,8 @@ export class Source {
       )
     if (loaded !== this.module) await this.#requireOneCluster()
     this.module = loaded
+    this.deployed = deployed
+    this.#loadedAtMs = performance.now()
   }
 
   async #requireOneCluster(): Promise<void> {
@@ -140,7 +147,8 @@ export class Source {
 
   /** The latest time at which the cluster is known to have had no transaction after `revision`. */
   currentAtMs(revision: bigint): number | undefined {
-    return this.#samples.findLast((sample) => sample.revision <= revision)?.atMs
+    const untilMs = this.#loadedAtMs + MODULE_AGE_MS_MAX
+    return this.#samples.findLast((sample) => sample.revision <= revision && sample.atMs <= untilMs)?.atMs
   }
 
   readArchives(): ReturnType<typeof readArchives> {

@@ -12,7 +12,7 @@ const cache = new Lru<Uint8Array>(8 * 1024 * 1024)
 /** Omits the programs, the comments, and the types and constants that only programs use. */
 export function withOnlyDeclarations(stored: Value): Uint8Array {
   const { name, hash, deployedMs, source } = decodeModule(stored)
-  const empty = { name, hash, deployedMs, programs: [], description: '', indexes: [] }
+  const empty = { name, hash: '', deployedMs, programs: [], description: '', indexes: [] }
   const encoded = cache.get(hash) ?? encodeModule({ ...empty, source: declarationsIn(source) })
   cache.add(hash, encoded, encoded.byteLength)
   return encoded
