@@ -137,7 +137,8 @@ export class MachineDamage {
     if (engine === null || message.type !== 'core' || message.message.to !== identity) return true
     if ((message.standing?.witnessed ?? 0) <= this.#loss.progress) return true
     engine.receive(message)
-    if (this.isReverted && !this.#machine.isStopping) this.#fail('kept running although a peer has seen votes that its disk lacks')
+    if (this.isReverted && !this.#machine.isStopping)
+      this.#fail('kept running although a peer has seen votes that its disk lacks')
     return true
   }
 
