@@ -39,6 +39,8 @@ interface Workload {
   readonly hotPercent: number
 }
 
+const titleOf = ({ phase, hotPercent }: Workload) => (phase === 'transfer' ? `transfer, ${hotPercent}% hot` : phase)
+
 export function startApplication(
   stage: Stage,
   { database, target }: Pick<Application, 'database' | 'target'>,
@@ -52,6 +54,8 @@ export class Phases {
   readonly #network: Network
   readonly #options: Options
   readonly #say: ReportProgress
+  /** The concurrency that each client is warmed up for. */
+  readonly #sizes = new Map<Client, number>()
   #nextId = FIRST_ID
 
   constructor(stage: Stage, all: readonly Application[], network: Network, options: Options, say: ReportProgress) {
@@ -71,15 +75,15 @@ export class Phases {
       await application.client('resize', this.#choicesFor(application, phase).slice(0, 4).at(-1) ?? 1)
       await application.client('run', this.#task({ phase, hotPercent: 0 }, 1_000, warmUp))
     }
-    const results = []
-    for (const hotPercent of phase === 'transfer' ? hot : [0]) {
-      const title = phase === 'transfer' ? `transfer, ${hotPercent}% hot` : phase
-      results.push({ title, series: await this.#measure(title, { phase, hotPercent }, applications) })
-    }
+    const workloads = (phase === 'transfer' ? hot : [0]).map((hotPercent) => ({ phase, hotPercent }))
+    const all = await this.#measure(workloads, applications)
     // Release the connections, of which PostgreSQL has a limited number.
     for (const { database } of this.#all) database.pausable?.resume()
     for (const { client } of applications) await client('resize', 1)
-    return results
+    return workloads.map((workload) => ({
+      title: titleOf(workload),
+      series: all.filter((each) => each.workload === workload),
+    }))
   }
 
   /**
@@ -93,23 +97,29 @@ export class Phases {
     return phase === 'tpcc' ? plain : plain.filter(({ database }, n) => database !== plain[n - 1]?.database)
   }
 
-  async #measure(title: string, workload: Workload, applications: readonly Application[]): Promise<readonly Series[]> {
+  /** Each round has all workloads, so that a change in the machine's speed does not look like an effect of contention. */
+  async #measure(workloads: readonly Workload[], applications: readonly Application[]) {
     const series = []
     for (const application of applications) {
       await this.#activate(application)
-      const concurrency = await this.#tune(application, workload)
-      // The writer has a separate process, so that decoding the pages does not delay it.
-      const writer = workload.phase === 'mixed' ? await startApplication(this.#stage, application) : null
-      if (writer !== null) await this.#round(application, writer, this.#task(workload, 0))
-      series.push({ ...application, writer, concurrency, rounds: [] as Round[] })
+      for (const workload of workloads) {
+        const concurrency = await this.#tune(application, workload)
+        // The writer has a separate process, so that decoding the pages does not delay it.
+        const writer = workload.phase === 'mixed' ? await startApplication(this.#stage, application) : null
+        if (writer !== null) await this.#round(application, writer, this.#task(workload, 0))
+        series.push({ ...application, workload, writer, concurrency, rounds: [] as Round[] })
+      }
     }
     for (let n = 1; n <= this.#options.rounds; n++) {
       for (const each of n % 2 === 0 ? series.toReversed() : series) {
         await this.#activate(each)
-        const round = await this.#round(each, each.writer, this.#task(workload, n))
+        await this.#resize(each, each.workload, each.concurrency)
+        const round = await this.#round(each, each.writer, this.#task(each.workload, n))
         each.rounds.push(round)
         const cost = format(ratio(round.serversUs, round.count))
-        this.#say(`round ${n}: ${each.name}, ${title}: ${format(round.perSecond)}/s, servers ${cost} µs`)
+        this.#say(
+          `round ${n}: ${each.name}, ${titleOf(each.workload)}: ${format(round.perSecond)}/s, servers ${cost} µs`,
+        )
         if (each.describeBackground === null) continue
         const latency = `p50 ${format(round.p50Ms, 1)} ms, p99 ${format(round.p99Ms, 1)} ms`
         this.#say(
@@ -130,10 +140,17 @@ export class Phases {
       const { perSecond } = await client('run', this.#task(workload, 1_000 + size, this.#options.seconds / 3))
       if (perSecond > best.perSecond) best = { size, perSecond }
     }
-    await client('resize', best.size)
+    this.#sizes.delete(client)
+    await this.#resize(application, workload, best.size)
+    return best.size
+  }
+
+  async #resize({ client }: Application, workload: Workload, size: number): Promise<void> {
+    if (this.#sizes.get(client) === size) return
+    this.#sizes.set(client, size)
+    await client('resize', size)
     // New connections must prepare their statements.
     await client('run', this.#task(workload, 2_000, this.#options.seconds / 3))
-    return best.size
   }
 
   #choicesFor({ target }: Application, phase: Phase): readonly number[] {
