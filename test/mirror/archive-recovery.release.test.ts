@@ -307,7 +307,7 @@ test("the manual's query for moving records back omits a row whose key has a new
       ?.toSorted(),
   ).toEqual(['1700000000000', '1700000000002'])
   await deploy('newer', `${entryOf('newer')} key other("newer-other"): int;`)
-  await mirrors.once('newer', '--keys', 'other')
+  await mirrors.once('newer', '--keys', 'other', '--yes')
   expect(postgres.query(query), 'the rows of a key whose live records are unknown').toBe('')
 })
 
@@ -316,7 +316,7 @@ test('an erasure is incomplete if the key is not copied, because Decree may stil
   await deploy('unseen', `${entryOf('unseen')} key other("unseen-other"): int;`)
   await book('unseen', 0, 2)
   await mirrors.once('unseen', ...RULE)
-  expect(await mirrors.once('unseen', '--keys', 'other')).toMatchObject({ status: 5 })
+  expect(await mirrors.once('unseen', '--keys', 'other', '--yes')).toMatchObject({ status: 5 })
   expect(await mirrors.once('unseen', '--erase', 'entry', '--where', 'true', '--yes')).toMatchObject({
     status: 5,
     stdout: expect.stringMatching(/^2 archived records erased.*\nDecree may still have matching records/),
@@ -707,7 +707,7 @@ test('a schema from before the first batch finds its archive by the layout, and 
   expect(await mirrors.once('early')).toMatchObject(failure('--accept-layout --accept-loss'))
   await deploy('early', entryOf('diary') + entryOf('early', 'older').replace('at: int', 'at: int, paidAt: int?'))
   // Neither a missing rule, a wrong one, nor a key that is no longer selected loses the rows.
-  for (const options of [[], ruleFor('older').with(3, 'paidAt'), ['--keys', 'entry']]) {
+  for (const options of [[], ruleFor('older').with(3, 'paidAt'), ['--keys', 'entry', '--yes']]) {
     restore()
     expect(await mirrors.once('early', ...options, '--accept-loss', '--accept-layout')).toMatchObject({ status: 5 })
     expect(postgres.query('SELECT count(*) FROM early._set_aside')).toBe('3')
@@ -775,7 +775,7 @@ test('a key that takes over a part of an archived layout is not complete', async
   await mirrors.once('split', ...RULE)
   await deploy('split', entryOf('split', 'entry', 'cur: "GBP" | "JPY"') + entryOf('split', 'other'))
   await mirrors.once('split', '--accept-changes')
-  expect((await mirrors.once('split')).stdout).toContain('archives records of other, so this view lacks them')
+  expect((await mirrors.once('split')).stdout).toContain('the archive of entry has or had the keys of other')
 })
 
 test('a second mirror is not complete while the archive has yet to accept a new layout', async () => {

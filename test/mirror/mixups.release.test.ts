@@ -94,7 +94,7 @@ test('a running mirror keeps the records that a namesake in another database arc
   expect(postgres.query('SELECT count(*) FROM astray._raw_entry')).toBe('1')
 })
 
-test('a single table from an earlier dump is filled again', async () => {
+test('a single table from an earlier dump is filled again, as is a column that was dropped', async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('single', 'key n("single"): int;')
   await db.put('single', 1)
@@ -103,6 +103,9 @@ test('a single table from an earlier dump is filled again', async () => {
   await db.put('single', 2)
   await mirrors.once('single')
   postgres.query(`DROP TABLE single._typed_n CASCADE; ${dump}`)
+  expect(await mirrors.once('single')).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT value FROM single.n')).toBe('2')
+  postgres.query('ALTER TABLE single._typed_n DROP value CASCADE, ADD value bigint')
   expect(await mirrors.once('single')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT value FROM single.n')).toBe('2')
 })

@@ -118,7 +118,8 @@ test('a cascading foreign key, a partition or an unlogged table stops the mirror
 test('a file may omit fields of the deployed module, but must not show other values', async () => {
   const { mirrors, deploy } = site
   const path = join(mirrors.directory, 'stale.decree')
-  const declaration = 'key pay("stale", payer: string, payee: string): {fee: int = 1, lines: [{cents: int?}]};'
+  const declaration =
+    'key pay("stale", payer: string, payee: string, kind: "in" | "out"): {fee: int = 1, lines: [{cents: int?}]};'
   writeFileSync(path, `module stale; ${declaration}`)
   await deploy('stale', declaration.replace('fee:', 'note: string?, fee:'))
   expect(await mirrors.once(path)).toMatchObject({ status: 0 })
@@ -126,6 +127,7 @@ test('a file may omit fields of the deployed module, but must not show other val
   for (const [old, next] of [
     ['payer: string, payee', 'payee: string, payer'],
     ['"stale"', '"moved"'],
+    ['"in"', '"in" | "fee"'],
     ['= 1', '= 2'],
     ['cents', 'amount'],
   ] as const) {
@@ -148,7 +150,8 @@ test('a file empties a view or column of the deployed module only with consent',
   await mirrors.onceHere('fewer')
   expect((await run(first)).stderr).toContain('lacks values of b')
   expect((await run(first.replace('n: int?,', '') + second)).stderr).toContain('lacks values of a')
-  expect(await run(first + second, '--keys', 'a')).toMatchObject({ status: 0 })
+  expect((await run(first + second, '--keys', 'a')).stderr).toContain('--keys would empty these views')
+  expect(await run(first + second, '--keys', 'a', '--yes')).toMatchObject({ status: 0 })
   for (const options of [['--accept-changes'], []])
     expect(await run(first.replace('n: int?,', ''), ...options)).toMatchObject({ status: 0 })
 })

@@ -96,6 +96,9 @@ export function describeUnknown({ module, copy }: ArchiveRecord): string {
   return `the mirror of ${module} in the schema ${copy} may archive records of these views; upgrade it, and run it once`
 }
 
-export function describeForeign({ module, copy }: ArchiveRecord, { name }: Relation): string {
-  return `the mirror of ${module} in the schema ${copy} archives records of ${name}`
+/** The `advice` applies only to another schema's archive. */
+export function describeForeign(identity: Identity, archive: ArchiveRecord, { name }: Relation, advice = ''): string {
+  if (isOwnedBy(identity, archive))
+    return `the archive of ${archive.name} has or had the keys of ${name}, so it may have that view's records; give ${name} another fixed string`
+  return `the mirror of ${archive.module} in the schema ${archive.copy} archives records of ${name}${advice}`
 }

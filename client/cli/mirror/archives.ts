@@ -18,6 +18,8 @@ import type { Target } from './target.ts'
 import { type Batch, type Count, findFaults, judge, NO_TOTALS, newRecords, successorOf } from './verdict.ts'
 
 const LACKS_THEM = ', so this view lacks them (if they have been moved back, run --reload)'
+const ONE_ARCHIVE =
+  ', and a key can have only one archive; to archive here instead, follow "Move records back" in docs/archive.md for that schema'
 
 interface Options {
   readonly rules: readonly Rule[]
@@ -233,9 +235,7 @@ export class Archives {
   async #check(sides: RelationSides): Promise<readonly Fault[]> {
     const { relation, progress, foreign } = sides
     if (foreign !== undefined && (this.#ruleOf(relation) || judge(sides).isAhead))
-      throw new Refusal(
-        `${describeForeign(foreign, relation)}, and a key can have only one archive; to archive here instead, follow "Move records back" in docs/archive.md for that schema`,
-      )
+      throw new Refusal(describeForeign(this.#layout.identity, foreign, relation, ONE_ARCHIVE))
     if (progress === undefined || relation.isRetired) return []
     const text = `a deployment has changed the layout of the archived key ${relation.declared}`
     const isOutdated = lacksLayout(progress, relation.key)
@@ -345,7 +345,7 @@ export class Archives {
     ])
     for (const { relation, foreign } of this.#sides)
       if (foreign?.records && !relation.isRetired)
-        notices.push([relation.name, describeForeign(foreign, relation) + LACKS_THEM])
+        notices.push([relation.name, describeForeign(this.#layout.identity, foreign, relation, LACKS_THEM)])
     for (const archive of this.#unknown) notices.push([archive.name, describeUnknown(archive)])
     const text = JSON.stringify(notices)
     if (text === this.#notices) return

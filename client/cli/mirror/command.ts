@@ -111,7 +111,7 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
       single('--erase'),
     )
     .option('--where <sql>', 'with --erase: a condition on the columns key, parts and value', single('--where'))
-    .option('--yes', 'do not ask before a reload removes rows, or before an erasure')
+    .option('--yes', 'do not ask before --reload, --keys or --erase removes rows')
 }
 
 function archiveOptionsOf(given: Options): ArchiveOptions {

@@ -230,7 +230,8 @@ export class Layout {
     // Dropping the view is the user's way to remove the columns of earlier versions.
     const isKept = ({ isDeclared }: Relation['columns'][number]) => isDeclared || isRetired || this.#existing.has(name)
     const kept = { ...relation, columns: relation.columns.filter(isKept) }
-    const isIntact = this.#has('raw', kept) && this.#has('typed', kept)
+    // SQL cannot drop or convert a column without dropping the view.
+    const isIntact = this.#has('raw', kept) && this.#has('typed', kept) && this.#existing.has(name)
     const filled = old === undefined ? fillingOf(kept) : isIntact ? old.filled : undefined
     // The view follows a typed table that was renamed or moved, so it must be defined again for the new one.
     const result = { ...kept, filled: filled ?? '', ...(!isIntact && { shown: '' }) }

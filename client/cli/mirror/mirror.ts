@@ -18,7 +18,7 @@ import { Layout } from './layout.ts'
 import { findOmissions } from './module-file.ts'
 import type { Reporter } from './part-writer.ts'
 import { type Acceptance, Refusal } from './refusal.ts'
-import { enterSchema, FORMAT, prepareSchema, readStatus, requestReload, type Status } from './schema.ts'
+import { enterSchema, FORMAT, prepareSchema, readSchema, readStatus, requestReload, type Status } from './schema.ts'
 import { Source, type SourceOptions } from './source.ts'
 import { Target } from './target.ts'
 
@@ -172,8 +172,19 @@ async function claimAndFollow(
   const isOwn = ({ module, copy }: ArchiveRecord) => module === name && copy === target.schema
   if (format > 0 || !(await source.readArchives()).archives.some(isOwn)) await target.commitDurably()
   if (reload !== undefined) await requestReload(target, reload === 'rebuild')
-  if (keys !== undefined) await target.query('UPDATE _decree_mirror SET keys = $1', [keys])
+  if (keys !== undefined) await selectKeys(source, target, keys, options.confirm)
   return followVersions(source, target, history, options, reporter, run)
+}
+
+async function selectKeys({ module }: Source, target: Target, keys: readonly string[] | null, confirm: Confirm) {
+  const omitted = module.keys.flatMap(({ name }) => (keys?.includes(name) === false ? name : []))
+  const { relations } = await readSchema(target)
+  const emptied = relations.flatMap(({ name, declared, isRetired }) =>
+    !isRetired && omitted.includes(declared) ? name : [],
+  )
+  if (emptied.length > 0)
+    await confirm(`--keys would empty these views, also for later runs: ${emptied.join(', ')}.`, 'empty them')
+  await target.query('UPDATE _decree_mirror SET keys = $1', [keys])
 }
 
 async function followVersions(

@@ -5,11 +5,12 @@ import { required } from '../../../lang/module/conform.ts'
 import { fieldNamed, pairVariants } from '../../../lang/module/variants.ts'
 import { hasSameLayout } from '../../admin/modules/archives.ts'
 import type { Fault } from './refusal.ts'
-import { columnsOf, type Relation } from './relations.ts'
+import { columnsOf, narrowedParts, type Relation } from './relations.ts'
 
 /** Whether one of the `deployed` keys has the layout of `key`, and all its fields with the same defaults. */
 export function isDeployed(key: DeclaredKey, deployed: readonly DeclaredKey[]): boolean {
-  return deployed.some((each) => hasSameLayout(each, key) && hasFields(key.value, each.value))
+  const hasKeys = (each: DeclaredKey) => hasSameLayout(each, key) && narrowedParts(each, key).length === 0
+  return deployed.some((each) => hasKeys(each) && hasFields(key.value, each.value))
 }
 
 /** Finds the views whose columns the file's `keys` would empty, although they are deployed. */

@@ -173,7 +173,8 @@ export async function checkTables(target: Target, relations: readonly Relation[]
   const [found] = await target.query<{ name: string; fault: string }>(
     `SELECT name, fault FROM unnest($1::text[], $2::text[]) t (name, view) JOIN pg_class c ON c.oid = to_regclass(name), LATERAL (
         SELECT 'is unlogged, so a crash would empty it; make it logged, and run --rebuild' WHERE relpersistence <> 'p'
-        UNION ALL SELECT 'has partitions; move its rows to an ordinary table' FROM pg_inherits WHERE inhparent = c.oid
+        UNION ALL SELECT 'has partitions, or is one; move its rows to an ordinary table' FROM pg_inherits
+          WHERE inhparent = c.oid OR inhrelid = c.oid
         UNION ALL SELECT format('has the foreign key %I, which would change or delete its rows; drop that', conname)
           FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f' AND NOT ARRAY[confdeltype, confupdtype] <@ '{a,r}'
         UNION ALL SELECT 'has been replaced, and its view reads the old one; run --rebuild' FROM pg_rewrite r

@@ -21,7 +21,7 @@ export async function verify(source: Source, target: Target, progress: Progress)
   if ((await enterSchema(target, source.module.name)) !== FORMAT)
     throw invalid(`${target.subject} is missing or needs an upgrade; run mirror without this option first`)
   await new History(source, target, () => Promise.resolve()).load(false)
-  const { relations, selected, sides } = await takeSnapshot(source, target)
+  const { identity, relations, selected, sides } = await takeSnapshot(source, target)
   const unloaded = await target.query(`SELECT FROM _status WHERE position = '0' OR to_regclass('_problems') IS NULL`)
   if (unloaded.length > 0) throw invalid(`${target.subject} is waiting for a reload; run mirror first`)
   const status = await readStatus(target)
@@ -45,7 +45,7 @@ export async function verify(source: Source, target: Target, progress: Progress)
   for (const each of sides) {
     const { relation, foreign } = each
     if (foreign?.records && !relation.isRetired && status.others.length === 0)
-      findings.add(describeForeign(foreign, relation))
+      findings.add(describeForeign(identity, foreign, relation))
     if (!relation.isArchived) continue
     progress.show(`checking the archive of ${relation.name}`)
     const count = await new ArchiveTable(target, relation).count(judge(each).basis)
