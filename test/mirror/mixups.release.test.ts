@@ -77,7 +77,51 @@ test('a restored schema in another database continues the archive only with cons
   expect(await mirrors.once('cloned', ...RULE, '--accept-database')).toMatchObject({ status: 0 })
   expect(await mirrors.once('cloned', ...RULE)).toMatchObject({ status: 0 })
   mirrors.url = postgres.url()
-  expect((await mirrors.once('cloned')).stderr).toMatch(new RegExp(`has moved to \\S+:${new URL(clone.url()).port}`))
+  expect((await mirrors.once('cloned')).stderr).toMatch(new RegExp(`has moved to .*:${new URL(clone.url()).port}`))
+})
+
+test('a copy of the schema in the same database needs consent too, even to archive another key', async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('twin', entryOf('twin') + entryOf('twin-event').replace('entry', 'event'))
+  await mirrors.once('twin', ...RULE)
+  postgres.query(`ALTER SCHEMA twin RENAME TO staging; ${postgres.dump('--schema', 'twin')}`)
+  const staging = await mirrors.once('twin', '--schema', 'staging', ...RULE.with(1, 'event'))
+  expect(staging).toMatchObject(failure('it was in the schema "twin"'))
+})
+
+test('the rollback of a reordering does not restart the archive, because the keys may have been migrated', async () => {
+  const { db, mirrors, deploy } = site
+  const deployParts = (parts: string) => deploy('undone', `key entry("undone", ${parts}): {at: int};`)
+  await deployParts('payer: string, payee: string')
+  await mirrors.once('undone', ...RULE)
+  await deployParts('payee: string, payer: string')
+  await db.put('undone/shop/ann', OLD)
+  await deployParts('payer: string, payee: string')
+  expect(await mirrors.once('undone', ...RULE)).toMatchObject(failure('also after a rollback'))
+  expect(await db.count('undone/')).toBe(1)
+  for (const options of [['--accept-layout'], []])
+    expect(await mirrors.once('undone', ...options)).toMatchObject({ status: 0 })
+})
+
+test("a second mirror is not complete after an archived key's records have moved to another declaration", async () => {
+  const { db, mirrors, deploy } = site
+  await deploy('heir', entryOf('heir'))
+  await db.put(key('heir', 1), OLD)
+  await mirrors.once('heir', ...RULE)
+  await deploy('heir', entryOf('heir2').replace('entry', 'entry2'))
+  const second = await mirrors.once('heir', '--schema', 'second')
+  expect(second).toMatchObject({ status: 5, stdout: expect.stringContaining('may archive records of these views') })
+})
+
+test('a policy that hides rows from the mirror stops it', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('policy', 'key n("policy"): int;')
+  await db.put('policy', 1)
+  postgres.query('CREATE ROLE tenant; CREATE SCHEMA policy AUTHORIZATION tenant')
+  await mirrors.once('policy')
+  postgres.query('ALTER TABLE policy._typed_n ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY')
+  await db.delete('policy')
+  expect(await mirrors.once('policy')).toMatchObject(failure('row-level security'))
 })
 
 test('a running mirror keeps the records that a namesake in another database archives', async () => {

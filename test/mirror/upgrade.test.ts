@@ -97,3 +97,11 @@ test("a copy is not complete while another module's archive has a layout that 0.
   expect(await mirrors.once('reader')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT complete FROM reader._status')).toBe('t')
 })
+
+test('a schema of 0.9.0 that awaits a reload does not know its store, so it needs --reload', async () => {
+  const { postgres, mirrors } = site
+  await loadArchive()
+  postgres.query(`UPDATE old._status SET position = '0'`)
+  expect((await mirrors.once('old')).stderr).toContain('run the mirror with --reload')
+  expect((await mirrors.once('old', '--reload', '--yes')).stdout).toContain('old is current')
+})

@@ -32,8 +32,8 @@ export interface Totals {
 export interface Progress extends Totals, Partial<KeyLayout> {
   /** The id of the schema that has the archive. */
   readonly copy: string
-  /** The database of that schema. A dump that is restored elsewhere has the same id. Absent in version 0.9.0. */
-  readonly database?: { readonly id: string; readonly address: string }
+  /** Where that schema is. A copy of it has the same `copy`. Absent in version 0.9.0. */
+  readonly database?: { readonly id: string; readonly place: string }
   /** Only records from before this time, in milliseconds, have been moved. */
   readonly before: number
   /** For each record of the last batch, 1 if it was deleted. */
@@ -159,7 +159,11 @@ export function findArchiveChanges(
     for (const key of changed) layouts.push(`${formatKey(key)} has another layout than ${subject}`)
     if (isGone && isOwn && related.length === 0) layouts.push(`no key has the layout of ${subject}`)
     const hasReturned = archive.newLayouts?.length === 0 && related.length > 0
-    if (changed.length > 0 || (isOwn && (isGone || hasReturned)))
+    // Keys may have been migrated to a layout that looks like the archived one, so a rollback must not restart the mirror.
+    const isAmbiguous = archive.newLayouts?.some(
+      (each) => canBeSameKey(each, { parts }) && !hasSameLayout(each, { parts }),
+    )
+    if (changed.length > 0 || (isOwn && !isAmbiguous && (isGone || hasReturned)))
       affected.push({ ...archive, newLayouts: (changed.length > 0 ? changed : related).map(layoutOf) })
     indexes.push(...describePartialIndexes({ parts }, added.map(namedDefinition)))
     if (old === undefined || archive.records === 0) continue

@@ -91,9 +91,10 @@ export async function readSides(
 
 const NO_ROW = { ...NO_TOTALS, isCounted: false, isInUse: false, pending: null }
 
-/** Version 0.9.0 did not store an archive's layout, so only its own mirror can tell which keys the archive covers. */
-export function describeUnknown({ module, copy }: ArchiveRecord): string {
-  return `the mirror of ${module} in the schema ${copy} may archive records of these views; upgrade it, and run it once`
+/** Only an archive's own mirror can tell which keys it covers, if 0.9.0 has begun it, or if its layout is no longer declared. */
+export function describeUnknown({ module, copy, parts }: ArchiveRecord): string {
+  const advice = parts === undefined ? 'upgrade it, and run it once' : 'declare its key again, and run it once'
+  return `the mirror of ${module} in the schema ${copy} may archive records of these views; ${advice}`
 }
 
 /** The `advice` applies only to another schema's archive. */

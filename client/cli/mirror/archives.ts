@@ -117,7 +117,7 @@ export class Archives {
       // A deployed layout that the archive has adopted stays, so that it still reveals an outdated file.
       const isSuperseded = this.#acceptsLayout && !relation.isRetired && lacksLayout(progress, relation.key)
       if (isSuperseded) await writeNewLayouts(request, { ...progress, newLayouts: undefined })
-      const isMoved = this.#ruleOf(relation) !== undefined && !this.#isHere(progress)
+      const isMoved = this.#options.rules.length > 0 && !this.#isHere(progress)
       const isOutdated =
         this.#recreated.delete(progress.key) || isMoved || !isDeepStrictEqual(progress.parts, relation.key.parts)
       if (isOutdated)
@@ -131,7 +131,7 @@ export class Archives {
 
   /** A snapshot of a server's disk has the same id, so the address counts too. */
   get #database() {
-    return { id: this.#layout.database, address: this.#target.address }
+    return { id: this.#layout.database, place: this.#target.subject }
   }
 
   #isHere({ database }: ArchiveRecord): boolean {
@@ -158,7 +158,11 @@ export class Archives {
     const all = [...this.#recreated.values(), ...archives.filter(({ key }) => !this.#recreated.has(key))]
     this.#sides = await readSides(this.#target, this.#layout.identity, [...this.#layout.relations.values()], all)
     const known = this.#sides.flatMap(({ progress, foreign }) => [progress, foreign])
-    this.#unknown = all.filter((each) => each.parts === undefined && each.records > 0 && !known.includes(each))
+    const isUndeclared = ({ module, newLayouts }: ArchiveRecord) =>
+      module === this.#layout.identity.module && newLayouts?.length === 0
+    this.#unknown = all.filter(
+      (each) => (each.parts === undefined || isUndeclared(each)) && each.records > 0 && !known.includes(each),
+    )
     this.nowMs = nowMs
   }
 
@@ -250,14 +254,16 @@ export class Archives {
     if (this.#acceptsLayout) return []
     const key = { ...relation.key, parts: progress.parts ?? relation.key.parts }
     if (!hasSameLayout(key, relation.key)) return [describeLayoutChange({ ...relation, key }, declarationOf(relation))]
-    const advice = 'if another module has the new layout, deploy it in this one first'
+    const advice =
+      'if another module has the new layout, deploy it in this one; first migrate the keys in Decree, also after a rollback'
     return isOutdated ? [{ acceptance: 'layout', text: `${text} (${advice})` }] : []
   }
 
   /** A copy of the schema, such as staging's, agrees with Decree as well as a restored one does. */
   #checkDatabase({ relation, progress }: RelationSides): readonly Fault[] {
-    if (!progress?.database || this.#isHere(progress) || this.#acceptsDatabase || !this.#ruleOf(relation)) return []
-    const text = `the archive of ${relation.name} may be in another database, which was at ${progress.database.address} (do not continue in a copy of it)`
+    if (!progress?.database || this.#isHere(progress) || this.#acceptsDatabase || this.#options.rules.length === 0)
+      return []
+    const text = `the archive of ${relation.name} may be in another database or schema; it was in ${progress.database.place} (do not continue in a copy)`
     return [{ acceptance: 'database', text }]
   }
 

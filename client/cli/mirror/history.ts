@@ -35,15 +35,21 @@ export class History {
 
   /** The schema must exist, in any format. With `progress`, the caller has the lock, so the records can be compared. */
   async load(isReloading: boolean, progress?: Progress): Promise<void> {
-    const [status] = await this.#target.query<{ position: string; servers: readonly string[] | null }>(
-      `SELECT coalesce(to_jsonb(s) ->> 'history', position) AS position, to_jsonb(m) -> 'servers' AS servers FROM _status s, _decree_mirror m`,
+    const [status] = await this.#target.query<{
+      position: string
+      history: string | null
+      servers: readonly string[] | null
+    }>(
+      `SELECT position, to_jsonb(s) ->> 'history' AS history, to_jsonb(m) -> 'servers' AS servers FROM _status s, _decree_mirror m`,
     )
-    this.#position = status?.position ?? '0'
+    this.#position = status?.history ?? status?.position ?? '0'
+    // Version 0.9.0 has forgotten the history whenever a reload was requested.
+    const isForgotten = status?.history === null && status.position === '0'
     const { isSame, current } = await this.#source.compareHistory(this.#position)
     const isInDoubt = isSame && progress !== undefined && hasDatabaseRestarted(this.#position, current)
     // A snapshot of that database's disk has the same records too, but other servers.
     const isElsewhere = status?.servers?.some((address) => this.#source.servers.includes(address)) === false
-    this.isReplaced = !isSame || (isInDoubt && (isElsewhere || !(await this.#hasSameRecords(progress))))
+    this.isReplaced = !isSame || isForgotten || (isInDoubt && (isElsewhere || !(await this.#hasSameRecords(progress))))
     if (this.isReplaced && !isReloading) throw this.#refusal()
     this.#position = current
   }

@@ -27,13 +27,14 @@ const IDLE_INTERVAL_MS = 5_000
 
 /**
  * A reload is one long transaction, so timeouts for reports must not apply. The TCP settings release the lock of a
- * mirror whose machine has failed. The tables' triggers read `decree.mirror`. All settings are local, because a pooler may lend the session to other clients.
+ * mirror whose machine has failed. The tables' triggers read `decree.mirror`. A policy must fail a statement instead of hiding rows from it.
+ * All settings are local, because a pooler may lend the session to other clients.
  */
 const SETTINGS = `SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0; SET LOCAL jit = off;
   SELECT set_config(name, '0', true) FROM pg_settings WHERE name = 'transaction_timeout'; SET CONSTRAINTS ALL IMMEDIATE;
   SET LOCAL tcp_keepalives_idle = 10; SET LOCAL tcp_keepalives_interval = 5; SET LOCAL tcp_keepalives_count = 4;
   SET LOCAL tcp_user_timeout = 30000; SET LOCAL enable_seqscan = off; SET LOCAL decree.mirror = on;
-  SET LOCAL client_min_messages = warning`
+  SET LOCAL client_min_messages = warning; SET LOCAL row_security = off`
 
 /**
  * A connection to the mirror's schema. Its settings and its lock belong to a transaction, so nothing remains in a
@@ -41,10 +42,10 @@ const SETTINGS = `SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction
  */
 export class Target {
   readonly schema: string
-  readonly address: string
   /** Names the schema and its server, for messages. */
   readonly subject: string
   readonly #client: Client
+  readonly #address: string
   readonly #lockId: string
   /** The statements that begin each transaction. */
   #begin: string
@@ -72,7 +73,7 @@ export class Target {
 
   private constructor(client: Client, address: string, schema: string) {
     this.#client = client
-    this.address = address
+    this.#address = address
     this.schema = schema
     this.subject = `the schema ${identifier(schema)} in ${address}`
     this.#lockId = `hashtextextended(${literal(`decree mirror ${schema}`)}, 0)`
@@ -87,7 +88,7 @@ export class Target {
       const state = sqlStateOf(cause)
       const isTemporary = state === null || failureKindOf(cause) === 'lost' || state === DEADLOCK
       const code = isTemporary ? 'unreachable' : state === INSUFFICIENT_PRIVILEGE ? 'not_allowed' : 'invalid_argument'
-      throw new DecreeError(code, `${this.address}: ${describeDatabaseError(cause)}`, { cause })
+      throw new DecreeError(code, `${this.#address}: ${describeDatabaseError(cause)}`, { cause })
     }
   }
 
@@ -167,7 +168,7 @@ export class Target {
     }
     this.#client.on('notice', note)
     await this.commit().finally(() => this.#client.off('notice', note))
-    if (warnings.length > 0) throw new DecreeError('unreachable', `${this.address}: ${warnings.join('; ')}`)
+    if (warnings.length > 0) throw new DecreeError('unreachable', `${this.#address}: ${warnings.join('; ')}`)
   }
 
   /** Begins a transaction whose statements all see the same state. */

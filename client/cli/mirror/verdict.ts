@@ -80,7 +80,7 @@ export function findFaults(name: string, sides: Sides, count: Count): readonly F
       `has ${countText(count.changed, 'row')} that SQL has changed (the view may have the last good values)`,
     )
   if (isAhead) add('loss', "may lack records, because Decree's key under archive-progress/ was deleted or restored")
-  const to = sides.progress?.database ? ` to ${sides.progress.database.address}` : ''
+  const to = sides.progress?.database ? ` to ${sides.progress.database.place}` : ''
   if (missing > 0) add('loss', `lacks ${countText(missing, 'record')} that Decree has moved${to}${hint}`)
   else if (missing < 0 || count.checksum !== basis.checksum || (count.outside > 0 && !sides.isReplaced))
     add('loss', 'has other records than Decree has moved')
