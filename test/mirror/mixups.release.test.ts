@@ -1,5 +1,5 @@
 // An operator confuses two stores, two databases, or two moments.
-import { writeFileSync } from 'node:fs'
+import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
@@ -9,6 +9,7 @@ import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { connect, PATIENCE_MS } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
+import { leaderOf } from '../support/status.ts'
 import { connectSql, Mirrors } from './mirrors.ts'
 import { shareSite } from './site.ts'
 
@@ -185,6 +186,27 @@ test("a store's restarted database may be a snapshot, so it is another store if 
   expect(await mirrorFrom([production])).toMatchObject({ status: 0 })
   expect(await mirrorFrom([staging])).toMatchObject(failure('run the mirror with --reload'))
   expect(await mirrorFrom([production])).toMatchObject({ status: 0 })
+})
+
+test('a node that starts elsewhere from a copy of the data directory is another store', async () => {
+  await using production = await ProcessCluster.start(1)
+  const [original = ''] = production.addresses
+  const path = join(production.directory, 'copied.decree')
+  writeFileSync(path, 'module copied; key n("n"): int;')
+  await using db = await connect({ servers: production.addresses })
+  await db.put('n', 1)
+  await using mirrors = new Mirrors(production.addresses, site.postgres)
+  await mirrors.once(path)
+  await production.kill(original, 'SIGTERM')
+  const [address = ''] = await freeAddresses(1)
+  await using staging = new ProcessCluster([address], () => ({ prefix: [], options: [] }))
+  cpSync(production.dataDirectory(original), staging.dataDirectory(address), { recursive: true })
+  staging.start(address)
+  production.start(original)
+  await Promise.all([leaderOf([address]), leaderOf([original])])
+  await using others = new Mirrors([address], site.postgres)
+  expect(await others.once(path)).toMatchObject(failure('run the mirror with --reload'))
+  expect(await mirrors.once(path)).toMatchObject({ status: 0 })
 })
 
 test('a batch that was read after a reordering of its parts stays in Decree', async () => {

@@ -255,7 +255,7 @@ export class Archives {
     const key = { ...relation.key, parts: progress.parts ?? relation.key.parts }
     if (!hasSameLayout(key, relation.key)) return [describeLayoutChange({ ...relation, key }, declarationOf(relation))]
     const advice =
-      'if another module has the new layout, deploy it in this one; first migrate the keys in Decree, also after a rollback'
+      'migrate the keys in Decree first, also after a rollback; if only another module has changed, deploy its layout in this one'
     return isOutdated ? [{ acceptance: 'layout', text: `${text} (${advice})` }] : []
   }
 

@@ -47,9 +47,11 @@ export class History {
     const isForgotten = status?.history === null && status.position === '0'
     const { isSame, current } = await this.#source.compareHistory(this.#position)
     const isInDoubt = isSame && progress !== undefined && hasDatabaseRestarted(this.#position, current)
-    // A snapshot of that database's disk has the same records too, but other servers.
-    const isElsewhere = status?.servers?.some((address) => this.#source.servers.includes(address)) === false
-    this.isReplaced = !isSame || isForgotten || (isInDoubt && (isElsewhere || !(await this.#hasSameRecords(progress))))
+    // A store that was started from a copy of the disk continues the history too. A database's servers come and go, so
+    // their addresses count only after its restart.
+    const hasOtherServers = status?.servers?.some((each) => this.#source.servers.includes(each)) === false
+    const isElsewhere = hasOtherServers && (isInDoubt || !isInDatabase(current))
+    this.isReplaced = !isSame || isForgotten || isElsewhere || (isInDoubt && !(await this.#hasSameRecords(progress)))
     if (this.isReplaced && !isReloading) throw this.#refusal()
     this.#position = current
   }
@@ -127,13 +129,18 @@ export class History {
   }
 }
 
+/** The id of a store in PostgreSQL is a UUID. */
+function isInDatabase(position: string): boolean {
+  return splitLineage(parsePosition(position)?.lineage).cluster?.includes('-') === true
+}
+
 /**
- * Whether a store in PostgreSQL, whose id is a UUID, has begun an epoch between two positions. If its database has started
+ * Whether a store in PostgreSQL has begun an epoch between two positions. If its database has started
  * from a disk snapshot, other applications may have reused the lost transactions' ids, so only the records can tell.
  */
 function hasDatabaseRestarted(...positions: [before: string, now: string]): boolean {
   const [before, now] = positions.map(parsePosition)
-  const { cluster, epoch } = splitLineage(before?.lineage)
+  const { epoch } = splitLineage(before?.lineage)
   const isLater = (now?.revision ?? 0) > (before?.revision ?? 0)
-  return isLater && cluster?.includes('-') === true && epoch !== undefined && epoch !== splitLineage(now?.lineage).epoch
+  return isLater && isInDatabase(positions[0]) && epoch !== undefined && epoch !== splitLineage(now?.lineage).epoch
 }

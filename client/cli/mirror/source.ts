@@ -46,6 +46,8 @@ export class Source {
   module = { text: '', name: '', keys: [] as readonly DeclaredKey[], indexes: [] as readonly DeclaredIndex[] }
   /** If the module comes from a file, the keys of its deployed version. */
   deployed: readonly DeclaredKey[] = []
+  /** The given addresses, and those of the members when `module` was loaded. */
+  servers: readonly string[] = []
   readonly request: Request
   /** Like `request`, but rests between programs. Its calls must not overlap. */
   readonly bulkRequest: Request
@@ -81,10 +83,6 @@ export class Source {
     this.#options = options
   }
 
-  get servers(): readonly string[] {
-    return this.#options.access.servers
-  }
-
   get readsFile(): boolean {
     return isPath(this.#options.module)
   }
@@ -110,15 +108,16 @@ export class Source {
       throw invalid(
         `the deployed module has other parts, fields or defaults for ${stale.name}; deploy or update the module's file, or pass the module's name instead`,
       )
-    if (loaded !== this.module) await this.#requireOneCluster()
+    if (loaded !== this.module) await this.#findServers()
     this.module = loaded
     this.deployed = deployed
     this.#loadedAtMs = performance.now()
   }
 
-  async #requireOneCluster(): Promise<void> {
+  async #findServers(): Promise<void> {
     const servers = await fetchClusterStatus(this.#options.access)
     const byCluster = new Map(servers.flatMap((each) => (each.reached ? [[each.status.cluster, each.address]] : [])))
+    this.servers = [...new Set([...this.#options.access.servers, ...servers.map(({ address }) => address)])]
     byCluster.delete('')
     if (byCluster.size > 1)
       throw invalid(`${SEVERAL_CLUSTERS}: ${[...byCluster.values()].join(', ')}; correct --server-ip`)
