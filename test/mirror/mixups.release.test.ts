@@ -165,6 +165,7 @@ test('a table that is swapped for a copy stops the mirror, and --rebuild makes t
     CREATE TABLE _typed_n (LIKE old INCLUDING ALL); COMMIT`)
   await db.put('swapped', 1)
   await expect(mirrors.died).rejects.toThrow('its view reads the old one; run --rebuild')
+  postgres.query('CREATE RULE guard AS ON DELETE TO swapped.n DO INSTEAD NOTHING')
   expect(await mirrors.once('swapped', '--rebuild')).toMatchObject({ status: 0 })
   expect(postgres.query('DROP TABLE swapped.old; SELECT value FROM swapped.n')).toBe('DROP TABLE\n1')
 })

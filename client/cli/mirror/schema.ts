@@ -178,7 +178,7 @@ export async function checkTables(target: Target, relations: readonly Relation[]
         UNION ALL SELECT format('has the foreign key %I, which would change or delete its rows; drop that', conname)
           FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f' AND NOT ARRAY[confdeltype, confupdtype] <@ '{a,r}'
         UNION ALL SELECT 'has been replaced, and its view reads the old one; run --rebuild' FROM pg_rewrite r
-          WHERE ev_class = to_regclass(view)
+          WHERE ev_class = to_regclass(view) AND rulename = '_RETURN'
             AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = r.tableoid AND objid = r.oid AND refobjid = c.oid)
       ) faults (fault)`,
     [
