@@ -132,7 +132,7 @@ export class Connector {
    * the checks.
    */
   async connect(mayWrite: boolean, connectMs = CONNECT_MS_MAX): Promise<OrderedConnection> {
-    if (this.#server.isLost) this.#server = { ...this.#server, isLost: false }
+    if (this.#server.isLost) this.#server = { isLost: false, mayBeShared: this.#server.mayBeShared }
     const server = this.#server
     let client: Client
     try {

@@ -101,7 +101,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   // The offset of a transaction's first write within its block of revisions. Read-only transactions use offset 0.
   const first = Math.min(revisions - 1, 1)
   const ms = `floor(${dialect.seconds('clock_timestamp()')} * 1000)::int8 AS ms`
-  const reading = `current_setting('default_transaction_read_only') = 'on' AS reading`
+  const checked = `store, current_setting('default_transaction_read_only') = 'on' AS reading, pg_relation_filenode(tableoid) AS file`
   const snapshot = ['xmin', 'xmax']
     .map((bound) => `(base + pg_snapshot_${bound}(pg_current_snapshot())::text::int8) * ${revisions} AS ${bound}`)
     .join(', ')
@@ -234,17 +234,18 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * - `ms`: the server's time.
      * - `revision`: the first revision assigned to this transaction.
      * - `reading`: whether the server has become read-only.
+     * - `file`: the table's file, which a restore from a dump replaces.
      * - `xmin`, `xmax`: the snapshot's bounds, as revisions.
      */
     head: prepared(
-      `SELECT ${ms}, store, ${reading}, restoring, ${snapshot}, (base + pg_current_xact_id()::text::int8) * ${revisions} + ${first} AS revision FROM ${meta}`,
+      `SELECT ${ms}, ${checked}, restoring, ${snapshot}, (base + pg_current_xact_id()::text::int8) * ${revisions} + ${first} AS revision FROM ${meta}`,
     ),
     /**
      * The read-only variant of `head`. All writes with a revision lower than the returned `revision` have already
      * committed and are visible to this transaction.
      */
     readingHead: prepared(
-      `SELECT ${ms}, store, ${reading}, restoring, ${snapshot}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision
+      `SELECT ${ms}, ${checked}, restoring, ${snapshot}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision
             FROM ${meta} WHERE id = 1`,
     ),
     /** Returns the entries for the array of keys in `$1`. */
@@ -285,7 +286,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           ORDER BY revision, key LIMIT $5::int8`),
     /**
      * Reports which transactions have finished and which are still running:
-     * - `ms`, `store`, `revision`, `reading`: the same as in `readingHead`.
+     * - `ms`, `store`, `revision`, `reading`, `file`: the same as in `readingHead`.
      * - `next`: one more than the highest revision reserved by a finished transaction.
      * - `unassigned`: the lowest revision that a future transaction can get.
      * - `running`: the first revision of each running transaction.
@@ -294,7 +295,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * been assigned an id.
      */
     horizon:
-      prepared(`SELECT ${ms}, store, ${reading}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision,
+      prepared(`SELECT ${ms}, ${checked}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision,
             (base + next_id::text::int8 + age(next_id::xid)) * ${revisions} AS unassigned,
             (base + next_id::text::int8) * ${revisions} AS next, ARRAY(
               SELECT (base + xip::text::int8) * ${revisions} FROM pg_snapshot_xip(pg_current_snapshot()) AS xip) AS running

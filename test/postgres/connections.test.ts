@@ -106,3 +106,22 @@ test('reads and watches follow a database that moves to another server', async (
   await db.put('new', true)
   await watching
 }, 60_000)
+
+test.each([
+  ['drops the tables', '', ['--clean']],
+  ['follows a truncation', 'TRUNCATE meta, entries, sessions, collected;', ['--data-only']],
+])('an open connection notices a restore that %s', async (_, before, options) => {
+  await using database = await PostgresServer.start()
+  await using db = await connectPostgres(database.url())
+  await db.put('stock', 1)
+  const dump = database.dump('--schema', 'decree', ...options)
+  await db.put('stock', 2)
+  const watch = db.watch('stock', { after: 0 })[Symbol.asyncIterator]()
+  await watch.next()
+  database.query(`BEGIN; SET LOCAL search_path = decree; ${before} ${dump}; COMMIT`)
+  await db.put('stockroom', 3)
+  expect((await watch.next()).value).toMatchObject({
+    reset: true,
+    changes: expect.arrayContaining([expect.objectContaining({ value: 1 })]),
+  })
+})

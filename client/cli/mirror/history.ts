@@ -137,10 +137,11 @@ function isInDatabase(position: string): boolean {
 /**
  * Whether a store in PostgreSQL has begun an epoch between two positions. If its database has started
  * from a disk snapshot, other applications may have reused the lost transactions' ids, so only the records can tell.
+ * A position of 0.9.0 has no epoch, and may have missed a restore.
  */
 function hasDatabaseRestarted(...positions: [before: string, now: string]): boolean {
   const [before, now] = positions.map(parsePosition)
   const { epoch } = splitLineage(before?.lineage)
   const isLater = (now?.revision ?? 0) > (before?.revision ?? 0)
-  return isLater && isInDatabase(positions[0]) && epoch !== undefined && epoch !== splitLineage(now?.lineage).epoch
+  return isLater && isInDatabase(positions[0]) && epoch !== splitLineage(now?.lineage).epoch
 }
