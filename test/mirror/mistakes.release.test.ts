@@ -26,7 +26,7 @@ const MUTANTS: readonly { bug: string; mistakes: Mistake[]; mutation: Mutation; 
   {
     bug: 'the copy follows another store',
     mistakes: ['staging copy', 'Decree restored'],
-    mutation: ['old.revision === 0 ||', 'true ||'],
+    mutation: ['this.isReplaced = !isSame ||', 'this.isReplaced = false; !isSame ||'],
     symptom: 'the status for another history|a run that should stop|a loss is possible',
   },
   {
