@@ -1,8 +1,7 @@
 // Reduces a stored module to the declarations of its data, which a mirror may read without an administrator's token.
 import { SourceTextError } from '../../../lang/errors.ts'
 import { Lru } from '../../../lang/lru.ts'
-import { borrow } from '../../../lang/module/borrow.ts'
-import { selectModule } from '../../../lang/tools/selected-module.ts'
+import { borrow, declarationsOf } from '../../../lang/module/borrow.ts'
 import type { Value } from '../../../lang/value.ts'
 import { decodeModule, encodeModule } from '../../codec/modules.ts'
 
@@ -20,7 +19,12 @@ export function withOnlyDeclarations(stored: Value): Uint8Array {
 
 function declarationsIn(source: string): string {
   try {
-    const { name, declarations } = selectModule(source)
+    // A field's name is not a mention.
+    const declarations = declarationsOf(source).map((each) => ({
+      ...each,
+      text: each.words.join(' '),
+      words: each.words.filter((_, at) => each.words[at + 1] !== ':'),
+    }))
     const ofKind = (...kinds: string[]) => declarations.filter(({ kind }) => kinds.includes(kind))
     const own = ofKind('key', 'index')
     const data = [
@@ -34,7 +38,7 @@ function declarationsIn(source: string): string {
       ofKind('const'),
       data.flatMap(({ words }) => [...defaultsIn(words)]),
     )
-    return [`module ${name};`, ...[...data, ...constants].map(({ text }) => text)].join('\n')
+    return [...declarations.slice(0, 1), ...data, ...constants].map(({ text }) => text).join('\n')
   } catch (error) {
     // The leader does not check a module's source. The client reports the empty one.
     if (error instanceof SourceTextError) return ''
