@@ -24,6 +24,11 @@ export function declarationsOf(text: string) {
   })
 }
 
+/** Adds a declaration's text, and removes the field names from its words, because fields are often named like keys. */
+export function forBorrowing({ words, ...rest }: DeclarationText) {
+  return { ...rest, text: words.join(' '), words: words.filter((_, at) => words[at + 1] !== ':') }
+}
+
 /** Returns the constants, types, keys and indexes that the words mention, directly or indirectly. */
 export function borrow<T extends DeclarationText>(offered: readonly T[], words: readonly string[]): readonly T[] {
   const mentioned = new Set(words)

@@ -1,5 +1,5 @@
 import { SourceTextError } from '../errors.ts'
-import { borrow, type DeclarationText, declarationsOf, wordsOf } from '../module/borrow.ts'
+import { borrow, type DeclarationText, declarationsOf, forBorrowing, wordsOf } from '../module/borrow.ts'
 import { AD_HOC_PROGRAM, calledName } from '../module/names.ts'
 import { isModule } from '../parse/header.ts'
 import { offsetAt, type Position, positionAt, withoutPosition, withPosition } from '../source.ts'
@@ -43,14 +43,7 @@ export function unknownFunctionIn(message: string, typed: string) {
 /** Finds a module's declarations, without parsing its source. */
 export function selectModule(source: string): SelectedModule {
   const [header, ...all] = declarationsOf(source)
-  const declarations = all
-    .filter(({ kind }) => kind !== 'program')
-    // Fields are often named like keys. Following those names could borrow most of a large module.
-    .map(({ words, ...rest }) => ({
-      ...rest,
-      text: words.join(' '),
-      words: words.filter((_, at) => words[at + 1] !== ':'),
-    }))
+  const declarations = all.filter(({ kind }) => kind !== 'program').map(forBorrowing)
   return { name: header?.words[1] ?? '', declarations }
 }
 

@@ -56,9 +56,8 @@ export class Archives {
   readonly #counted = new Set<string>()
   /** By key, the records that stand in for Decree's until `announce` has written them. */
   readonly #recreated = new Map<string, ArchiveRecord>()
-  /** These end with the first commit, so that they do not cover a later change. */
-  #acceptsLayout: boolean
-  #acceptsDatabase: boolean
+  /** Cleared after the first commit, so that the user's consent does not cover a later change. */
+  #consent: readonly Acceptance[]
   #sides: readonly RelationSides[] = []
   #unknown: readonly ArchiveRecord[] = []
   #notices: string | undefined
@@ -82,8 +81,7 @@ export class Archives {
     this.#layout = layout
     this.#history = history
     this.#options = options
-    this.#acceptsLayout = options.accepted.includes('layout')
-    this.#acceptsDatabase = options.accepted.includes('database')
+    this.#consent = options.accepted
   }
 
   async #requireFsync(): Promise<void> {
@@ -95,7 +93,7 @@ export class Archives {
   async move(relation: Relation, before: number, due: readonly DueRecord[]): Promise<void> {
     const { progress } = this.#sidesOf(relation)
     if (progress === undefined) throw new Refusal(`Decree has lost its record of the archive of ${relation.name}`)
-    // The records have been read after the latest check of the layout.
+    // A deployment may have changed the layout since the last check, before the records were read.
     const now = (await this.#source.readArchives()).archives.find(({ key }) => key === progress.key)
     if (now === undefined || lacksLayout(now, relation.key) || !this.#isHere(now))
       throw new DecreeError('unreachable', `Decree's record of the archive of ${relation.name} has changed`)
@@ -115,7 +113,8 @@ export class Archives {
       const progress = found ?? (this.#ruleOf(relation) && this.#firstProgress(relation))
       if (progress === undefined) continue
       // A deployed layout that the archive has adopted stays, so that it still reveals an outdated file.
-      const isSuperseded = this.#acceptsLayout && !relation.isRetired && lacksLayout(progress, relation.key)
+      const isSuperseded =
+        this.#consent.includes('layout') && !relation.isRetired && lacksLayout(progress, relation.key)
       if (isSuperseded) await writeNewLayouts(request, { ...progress, newLayouts: undefined })
       const isMoved = this.#options.rules.length > 0 && !this.#isHere(progress)
       const isOutdated =
@@ -124,8 +123,7 @@ export class Archives {
         await writeProgress(request, isMoved ? { ...progress, database: this.#database } : progress, relation.key)
       hasWritten ||= isSuperseded || isOutdated
     }
-    this.#acceptsLayout = false
-    this.#acceptsDatabase = false
+    this.#consent = []
     if (hasWritten) await this.#read()
   }
 
@@ -246,12 +244,12 @@ export class Archives {
     if (isOutdated && this.#source.readsFile)
       throw new Refusal(`${text}; update the module's file, or pass the module's name instead`)
     const others = isOutdated ? await this.#source.listOtherModules() : []
-    if (others === undefined && this.#acceptsLayout)
+    if (others === undefined && this.#consent.includes('layout'))
       throw new Refusal(`${text}; to compare the modules, repeat this command with an administrator's token`)
     for (const module of others ?? [])
       if ((await this.#source.readDeployedKeys(module)).some((key) => exchangesParts(key, relation.key)))
         throw new Refusal(`${text}, and ${module} has its parts in another order; deploy both modules with one order`)
-    if (this.#acceptsLayout) return []
+    if (this.#consent.includes('layout')) return []
     const key = { ...relation.key, parts: progress.parts ?? relation.key.parts }
     if (!hasSameLayout(key, relation.key)) return [describeLayoutChange({ ...relation, key }, declarationOf(relation))]
     const advice =
@@ -259,10 +257,10 @@ export class Archives {
     return isOutdated ? [{ acceptance: 'layout', text: `${text} (${advice})` }] : []
   }
 
-  /** A copy of the schema, such as staging's, agrees with Decree as well as a restored one does. */
+  /** The totals cannot distinguish a restored schema from a staging copy, so the user must confirm a new location. */
   #checkDatabase({ relation, progress }: RelationSides): readonly Fault[] {
-    if (!progress?.database || this.#isHere(progress) || this.#acceptsDatabase || this.#options.rules.length === 0)
-      return []
+    if (this.#options.rules.length === 0 || this.#consent.includes('database')) return []
+    if (!progress?.database || this.#isHere(progress)) return []
     const text = `the archive of ${relation.name} may be in another database or schema; it was in ${progress.database.place} (do not continue in a copy)`
     return [{ acceptance: 'database', text }]
   }

@@ -28,7 +28,7 @@ import { isDeployed } from './module-file.ts'
 const READ_ADVICE = `mirror needs a valid token with --read "${ARCHIVES_PREFIX}"`
 export const SEVERAL_CLUSTERS = 'the servers belong to different clusters'
 const TIMEOUT_MS = 10_000
-/** `current_at` stands still if the module cannot be checked for this long. Programs may still reach the leader through a follower. */
+/** `current_at` stops advancing if the module cannot be checked for this long. Programs may still reach the leader through a follower. */
 const MODULE_AGE_MS_MAX = 10_000
 /** A copy that lags by more samples than this keeps its `current_at` until it has caught up. */
 const SAMPLES_MAX = 10_000

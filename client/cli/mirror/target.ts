@@ -27,7 +27,7 @@ const IDLE_INTERVAL_MS = 5_000
 
 /**
  * A reload is one long transaction, so timeouts for reports must not apply. The TCP settings release the lock of a
- * mirror whose machine has failed. The tables' triggers read `decree.mirror`. A policy must fail a statement instead of hiding rows from it.
+ * mirror whose machine has failed. The tables' triggers read `decree.mirror`. Row-level security must raise an error instead of hiding rows.
  * All settings are local, because a pooler may lend the session to other clients.
  */
 const SETTINGS = `SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0; SET LOCAL jit = off;

@@ -1,7 +1,7 @@
 // Reduces a stored module to the declarations of its data, which a mirror may read without an administrator's token.
 import { SourceTextError } from '../../../lang/errors.ts'
 import { Lru } from '../../../lang/lru.ts'
-import { borrow, declarationsOf } from '../../../lang/module/borrow.ts'
+import { borrow, declarationsOf, forBorrowing } from '../../../lang/module/borrow.ts'
 import type { Value } from '../../../lang/value.ts'
 import { decodeModule, encodeModule } from '../../codec/modules.ts'
 
@@ -19,25 +19,13 @@ export function withOnlyDeclarations(stored: Value): Uint8Array {
 
 function declarationsIn(source: string): string {
   try {
-    // A field's name is not a mention.
-    const declarations = declarationsOf(source).map((each) => ({
-      ...each,
-      text: each.words.join(' '),
-      words: each.words.filter((_, at) => each.words[at + 1] !== ':'),
-    }))
+    const declarations = declarationsOf(source).map(forBorrowing)
     const ofKind = (...kinds: string[]) => declarations.filter(({ kind }) => kinds.includes(kind))
     const own = ofKind('key', 'index')
-    const data = [
-      ...own,
-      ...borrow(
-        ofKind('type'),
-        own.flatMap(({ words }) => words),
-      ),
-    ]
-    const constants = borrow(
-      ofKind('const'),
-      data.flatMap(({ words }) => [...defaultsIn(words)]),
-    )
+    const mentioned = own.flatMap(({ words }) => words)
+    const data = [...own, ...borrow(ofKind('type'), mentioned)]
+    const defaults = data.flatMap(({ words }) => [...defaultsIn(words)])
+    const constants = borrow(ofKind('const'), defaults)
     return [...declarations.slice(0, 1), ...data, ...constants].map(({ text }) => text).join('\n')
   } catch (error) {
     // The leader does not check a module's source. The client reports the empty one.
