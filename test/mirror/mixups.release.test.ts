@@ -210,21 +210,26 @@ test('a node that starts elsewhere from a copy of the data directory is another 
   expect(await mirrors.once(path)).toMatchObject({ status: 0 })
 })
 
-test('a batch that was read after a reordering of its parts stays in Decree', async () => {
+test.each([
+  { by: 'another module', module: 'raced', deployed: 'racer', advice: 'deploy both modules with one order' },
+  { by: 'a client of 0.9.0', module: 'overtaken', deployed: 'overtaken', advice: '--accept-layout' },
+])('a batch stays in Decree if it was read after a reordering by $by', async ({ module, deployed, advice }) => {
   const { cluster, postgres, db, deploy } = site
   await using mirrors = new Mirrors(cluster.addresses, postgres)
-  await deploy('raced', 'key entry("raced", payer: string, payee: string): {at: int};')
-  await db.put('raced/ann/bob', OLD)
-  await mirrors.once('raced')
+  await deploy(module, `key entry("${module}", payer: string, payee: string): {at: int};`)
+  await db.put(key(module, 'ann', 'bob'), OLD)
+  await mirrors.once(module)
   // The mirror creates an index on this table between its first commit and its first batch.
   await using blocker = await connectSql(postgres)
-  await blocker.query('BEGIN; LOCK raced._raw_entry IN ROW EXCLUSIVE MODE')
-  mirrors.start('mirror', 'raced', ...RULE)
+  await blocker.query(`BEGIN; LOCK ${module}._raw_entry IN ROW EXCLUSIVE MODE`)
+  mirrors.start('mirror', module, ...RULE)
   await mirrors.shows('SELECT count(*) FROM pg_locks WHERE NOT granted', '1')
-  await deploy('raced', 'key entry("raced", payee: string, payer: string): {at: int};')
+  await deploy(deployed, `key entry("${module}", payee: string, payer: string): {at: int};`)
+  // A client of 0.9.0 does not write this key.
+  await db.delete('archive-progress/overtaken/entry/new-layout')
   await blocker.query('COMMIT')
-  await expect(mirrors.died).rejects.toThrow('--accept-layout')
-  expect(await db.count('raced/')).toBe(1)
+  await expect(mirrors.died).rejects.toThrow(advice)
+  expect(await db.count(`${module}/`)).toBe(1)
 })
 
 test('--verify fails while a new column is empty', async () => {

@@ -32,6 +32,7 @@ interface Pass {
 /** Chooses the records to archive, one batch per key and step. */
 export class Archiver {
   readonly #source: Source
+  readonly #module: Source['module']
   readonly #target: Target
   readonly #layout: Layout
   readonly #archives: Archives
@@ -43,6 +44,7 @@ export class Archiver {
 
   constructor(
     source: Source,
+    module: Source['module'],
     target: Target,
     layout: Layout,
     archives: Archives,
@@ -51,6 +53,7 @@ export class Archiver {
     onMoved: (records: number) => void,
   ) {
     this.#source = source
+    this.#module = module
     this.#target = target
     this.#layout = layout
     this.#archives = archives
@@ -117,6 +120,9 @@ export class Archiver {
       this.#source.bulkRequest,
       candidates.map(({ key }) => key),
     )
+    // A newer version may give these keys another meaning. It gets a new `Archiver` before the next commit.
+    await this.#source.loadModule()
+    if (this.#source.module !== this.#module) return true
     // The earlier batches of this pass have been moved.
     if (pass.moved > 0 && !pass.isRaced)
       await this.#target.query(

@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ARCHIVES_PREFIX } from '../../../proto/wire/modules.ts'
-import { type ArchiveRecord, hasSameLayout, lacksLayout, writeNewLayouts } from '../../admin/modules/archives.ts'
+import { type ArchiveRecord, lacksLayout, writeNewLayouts } from '../../admin/modules/archives.ts'
 import { DecreeError } from '../../errors.ts'
 import { key } from '../../key.ts'
+import { checkLayout, checkLocation, rejectSecondArchive } from './archive-identity.ts'
 import { deleteBatch, writeProgress } from './archive-progress.ts'
 import { type Rule, timeOf } from './archive-rules.ts'
 import { describeForeign, describeUnknown, type RelationSides, readSides } from './archive-sides.ts'
@@ -11,15 +12,13 @@ import type { History } from './history.ts'
 import { LastCopies } from './last-copies.ts'
 import type { Layout } from './layout.ts'
 import { type Acceptance, adviseOptions, type Fault, Refusal } from './refusal.ts'
-import { declarationOf, describeLayoutChange, exchangesParts, type Relation } from './relations.ts'
+import type { Relation } from './relations.ts'
 import type { Source } from './source.ts'
 import { GIVEN_KEYS, tableName, tablesOf } from './statements.ts'
 import type { Target } from './target.ts'
 import { type Batch, type Count, findFaults, judge, NO_TOTALS, newRecords, successorOf } from './verdict.ts'
 
 const LACKS_THEM = ', so this view lacks them (if they have been moved back, run --reload)'
-const ONE_ARCHIVE =
-  ', and a key can have only one archive; to archive here instead, follow "Move records back" in docs/archive.md for that schema'
 
 interface Options {
   readonly rules: readonly Rule[]
@@ -205,7 +204,12 @@ export class Archives {
       }
     }
     const layouts = this.#layout.changes.splice(0)
-    for (const sides of all) layouts.push(...(await this.#check(sides)), ...this.#checkDatabase(sides))
+    const checksLocation = this.#options.rules.length > 0 && !this.#consent.includes('database')
+    for (const sides of all) {
+      if (this.#ruleOf(sides.relation) || judge(sides).isAhead) rejectSecondArchive(this.#layout.identity, sides)
+      layouts.push(...(await checkLayout(this.#source, sides, this.#consent.includes('layout'))))
+      if (checksLocation) layouts.push(...checkLocation(sides, this.#database))
+    }
     const suspects = all.filter((sides) => this.#mustCount(sides) || sides.relation.name === needed?.name)
     await count(suspects)
     // An option applies to all archives, so a message must name all their faults.
@@ -231,38 +235,6 @@ export class Archives {
     const isFillDue = this.#layout.isFillDue(name)
     if (!isFillDue) this.#counted.delete(name)
     return !judge(sides).isTrusted || (isFillDue && !this.#counted.has(name))
-  }
-
-  /** The schema alone does not notice a new layout if it was restored, or if the module's file is outdated. */
-  async #check(sides: RelationSides): Promise<readonly Fault[]> {
-    const { relation, progress, foreign } = sides
-    if (foreign !== undefined && (this.#ruleOf(relation) || judge(sides).isAhead))
-      throw new Refusal(describeForeign(this.#layout.identity, foreign, relation, ONE_ARCHIVE))
-    if (progress === undefined || relation.isRetired) return []
-    const text = `a deployment has changed the layout of the archived key ${relation.declared}`
-    const isOutdated = lacksLayout(progress, relation.key)
-    if (isOutdated && this.#source.readsFile)
-      throw new Refusal(`${text}; update the module's file, or pass the module's name instead`)
-    const others = isOutdated ? await this.#source.listOtherModules() : []
-    if (others === undefined && this.#consent.includes('layout'))
-      throw new Refusal(`${text}; to compare the modules, repeat this command with an administrator's token`)
-    for (const module of others ?? [])
-      if ((await this.#source.readDeployedKeys(module)).some((key) => exchangesParts(key, relation.key)))
-        throw new Refusal(`${text}, and ${module} has its parts in another order; deploy both modules with one order`)
-    if (this.#consent.includes('layout')) return []
-    const key = { ...relation.key, parts: progress.parts ?? relation.key.parts }
-    if (!hasSameLayout(key, relation.key)) return [describeLayoutChange({ ...relation, key }, declarationOf(relation))]
-    const advice =
-      'migrate the keys in Decree first, also after a rollback; if only another module has changed, deploy its layout in this one'
-    return isOutdated ? [{ acceptance: 'layout', text: `${text} (${advice})` }] : []
-  }
-
-  /** The totals cannot distinguish a restored schema from a staging copy, so the user must confirm a new location. */
-  #checkDatabase({ relation, progress }: RelationSides): readonly Fault[] {
-    if (this.#options.rules.length === 0 || this.#consent.includes('database')) return []
-    if (!progress?.database || this.#isHere(progress)) return []
-    const text = `the archive of ${relation.name} may be in another database or schema; it was in ${progress.database.place} (do not continue in a copy)`
-    return [{ acceptance: 'database', text }]
   }
 
   async #settle(relation: Relation, batch: Batch, progress: ArchiveRecord): Promise<void> {

@@ -211,7 +211,7 @@ async function followVersions(
     const copy = await Copy.open(target, layout, run.usesSavepoints)
     const options = { rules, problems, accepted: run.isStarting ? accepted : [], log }
     const archives = await Archives.open(source, target, layout, history, options)
-    const archiver = new Archiver(source, target, layout, archives, rules, reporter, (records) => {
+    const archiver = new Archiver(source, module, target, layout, archives, rules, reporter, (records) => {
       run.archived += records
     })
     let hasCaughtUp = false

@@ -58,6 +58,7 @@ export class Source {
   readonly #samples: { readonly revision: bigint; readonly atMs: number }[] = []
   readonly #loads = new SerialQueue()
   #loadedAtMs = 0
+  #parsed = { text: '', keys: [] as readonly DeclaredKey[] }
 
   static async connect({ module, access, timeoutMs = TIMEOUT_MS }: SourceOptions): Promise<Source> {
     const session = await connectSession(
@@ -157,7 +158,9 @@ export class Source {
   /** Returns the keys of a deployed module, or none if it is not deployed. Nodes of 0.9.0 show it only to administrators. */
   async readDeployedKeys(module: string): Promise<readonly DeclaredKey[]> {
     const text = await this.#readDeployed(module).catch(ignoreDenial)
-    return text ? [...(dataModelOf(text)?.keys.values() ?? [])] : []
+    if (!text) return []
+    if (text !== this.#parsed.text) this.#parsed = { text, keys: [...(dataModelOf(text)?.keys.values() ?? [])] }
+    return this.#parsed.keys
   }
 
   async #readDeployed(name: string): Promise<string | undefined> {
