@@ -223,6 +223,7 @@ test.each([0, 2])("a dump with %i archived rows keeps its last copies if Decree'
     const state = `SELECT string_agg(value ->> 'at', ',' ORDER BY key), bool_or(complete) FROM ${name}._set_aside, ${name}._status`
     expect(postgres.query(state)).toBe('1700000000005,1700000000006,1700000000007|f')
   }
+  expect(await mirrors.once(name, '--schema', `second${count}`)).toMatchObject({ status: 5 })
 })
 
 test('an accepted loss leaves the pending repeats of the lost rows in Decree', async () => {

@@ -89,10 +89,11 @@ export function findFaults(name: string, sides: Sides, count: Count): readonly F
 
 /**
  * Returns the totals that replace a lost record in Decree. They end with a `batch` that has a checksum but no rows, so
- * that an older dump of the schema does not agree with them either.
+ * that an older dump of the schema does not agree with them either. They count at least one record, because the lost
+ * batches may have been the first, and other mirrors ignore an empty archive.
  */
 export function successorOf(own: Totals, batch: number): Basis {
-  return { ...numberAfter(own, batch), records: own.records, checksum: own.checksum + 1, moved: '' }
+  return { ...numberAfter(own, batch), records: Math.max(1, own.records), checksum: own.checksum + 1, moved: '' }
 }
 
 /** Returns the batches of a history whose next one has at least the number `wanted`. */
