@@ -1,8 +1,8 @@
 import { AdminClient, type HandOffResponse } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
 import { OWN_CONNECTION_OPTIONS } from '../limits.ts'
-import { type ClusterAccess, fetchClusterStatus } from './fetch-status.ts'
-import { AdminRejection, type AdminRpc, callNode, routeToLeader } from './leader-client.ts'
+import type { ClusterAccess } from './fetch-status.ts'
+import { AdminRejection, type AdminRpc, callNode, fetchStatusAwaitingLeader, routeToLeader } from './leader-client.ts'
 
 /** A leadership transfer. */
 export interface HandOff {
@@ -29,7 +29,7 @@ export async function handOff(
   to: string | undefined,
   timeoutMs = HANDOFF_TIMEOUT_MS,
 ): Promise<HandOff | FailedHandOff> {
-  const route = routeToLeader(await fetchClusterStatus(access, { timeoutMs }))
+  const route = routeToLeader(await fetchStatusAwaitingLeader(access, { timeoutMs }, timeoutMs))
   if ('why' in route) return { from: null, leader: null, error: new DecreeError('unreachable', route.why) }
   const from = route.leader.address
   if (from === to) return { from, leader: from }
