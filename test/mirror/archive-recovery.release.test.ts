@@ -138,7 +138,7 @@ test('rows that a restored copy gives to the archive are in doubt if a field was
   await deploy('unmigrated', entryOf('unmigrated').replace('key: string?', 'name: string?'))
   postgres.query(`DROP SCHEMA unmigrated CASCADE; ${dump}`)
   const { status, stdout } = await mirrors.once('unmigrated', ...RULE, '--accept-loss')
-  expect([status, stdout]).toEqual([5, expect.stringContaining('archived values of key')])
+  expect([status, stdout]).toEqual([5, expect.stringContaining('values of key')])
 })
 
 test("the manual's query for _set_aside finds the rows that the view lacks, and --verify a removed key", async () => {
@@ -238,7 +238,7 @@ test('an accepted loss leaves the pending repeats of the lost rows in Decree', a
   await blocker.query(`CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN LOCK public.gate; RETURN NULL; END $$;
     CREATE TABLE gate (); CREATE CONSTRAINT TRIGGER hold AFTER INSERT ON repeats._moving INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION hold();
     CREATE FUNCTION defer() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN SET CONSTRAINTS ALL DEFERRED; RETURN NEW; END $$;
-    CREATE TRIGGER defer BEFORE INSERT ON repeats._moving FOR EACH ROW EXECUTE FUNCTION defer()`)
+    CREATE TRIGGER defer BEFORE INSERT ON repeats._moving EXECUTE FUNCTION defer()`)
   await mirrors.killAtLock('gate', 'repeats', RULE)
   expect([postgres.query('SELECT count(*) FROM repeats._moving'), await db.count('repeats/')]).toEqual(['1', 3])
   postgres.query('TRUNCATE repeats._archive_entry')
@@ -370,17 +370,17 @@ test('a new version hides or changes the values of archived records only with co
   await mirrors.once('fees', ...RULE)
   await deployFields('fee: int = 8, plan: {seats: int = 2}')
   expect((await mirrors.once('fees', '--verify')).stdout).toContain('does not have this version of the key entry')
-  expect((await mirrors.once('fees')).stderr).toMatch(/archived values of fee, plan in entry.*--accept-changes/)
+  expect((await mirrors.once('fees')).stderr).toMatch(/values of fee, plan in the archived key entry.*--accept-changes/)
   migrate(`'{"fee": 7}'`)
   await deployFields('fee: int = 8, plan: {seats: int = 1, days: int = 30}')
   const { status, stderr } = await mirrors.once('fees', '--accept-changes')
-  expect([status, stderr]).toEqual([0, expect.not.stringContaining('archived values')])
+  expect([status, stderr]).toEqual([0, expect.not.stringContaining('values of')])
 
   await deployFields('fee: int = 8, plan: {users: int?, days: int = 30}')
-  expect(await mirrors.once('fees')).toMatchObject(failure('archived values of plan in'))
+  expect(await mirrors.once('fees')).toMatchObject(failure('values of plan in'))
   for (const renamed of ['charge: int', 'charge: int?', 'charge: float = 8.0', 'charge: int = 8']) {
     await deployFields(renamed)
-    expect(await mirrors.once('fees'), renamed).toMatchObject(failure('archived values of fee, plan in'))
+    expect(await mirrors.once('fees'), renamed).toMatchObject(failure('values of fee, plan in'))
   }
   migrate(`jsonb_build_object('charge', value -> 'fee')`)
   expect(await mirrors.once('fees', '--accept-changes')).toMatchObject({ status: 0 })
@@ -395,7 +395,7 @@ test('a changed default also needs consent if only an unfinished batch relies on
   await book('owed', 0, 3)
   await mirrors.interruptBatch('owed', 'entry', RULE)
   await deployFee(8)
-  expect((await mirrors.once('owed')).stderr).toMatch(/archived values of fee.*because a batch is unfinished/)
+  expect((await mirrors.once('owed')).stderr).toMatch(/values of fee.*because a batch is unfinished/)
   expect(await mirrors.once('owed', '--accept-changes'), 'before the migration').toMatchObject({ status: 5 })
   site.postgres.query(
     `UPDATE owed._archive_entry SET value = value || '{"fee": 7}'; UPDATE owed._archives SET doubt = NULL`,
@@ -415,7 +415,7 @@ test('a changed default needs consent even if the new value contains the old one
   await db.put(key('lists', 1), { at: 1_700_000_000_000, lines: [{}, { unit: 'kg' }] })
   await mirrors.once('lists', ...RULE)
   await deployDefaults('[25]', 'g')
-  expect(await mirrors.once('lists')).toMatchObject(failure('archived values of fees, lines'))
+  expect(await mirrors.once('lists')).toMatchObject(failure('values of fees, lines'))
 })
 
 test('a run without its archive leaves no schema, and a restore into an existing schema is rejected', async () => {
@@ -455,7 +455,7 @@ test('a default for an optional field needs consent, because a migration has not
   await db.put(key('units', 1), { at: 1_700_000_000_000 })
   await mirrors.once('units', ...RULE)
   await deployUnit('string = "EUR"')
-  expect(await mirrors.once('units')).toMatchObject(failure('archived values of unit in'))
+  expect(await mirrors.once('units')).toMatchObject(failure('values of unit in'))
 })
 
 test("a value that an archived part's union loses needs consent, because it may have been renamed", async () => {
@@ -465,13 +465,13 @@ test("a value that an archived part's union loses needs consent, because it may 
   await db.put(key('kinds', 'in', 1), { at: 1_700_000_000_000 })
   await mirrors.once('kinds', ...RULE)
   await deployKinds('"out" | "unused"')
-  expect(await mirrors.once('kinds')).toMatchObject(failure('archived values of kind in'))
+  expect(await mirrors.once('kinds')).toMatchObject(failure('values of kind in'))
   for (const kinds of ['"in" | "out" | "unused"', '"in" | "out"']) {
     await deployKinds(kinds)
     expect(await mirrors.once('kinds')).toMatchObject({ status: 0 })
   }
   await deployKinds('"credit" | "out"')
-  expect(await mirrors.once('kinds')).toMatchObject(failure('archived values of kind in'))
+  expect(await mirrors.once('kinds')).toMatchObject(failure('values of kind in'))
   postgres.query(`UPDATE kinds._archive_entry SET parts = parts || '{"kind": "credit"}'`)
   expect(await mirrors.once('kinds', '--accept-changes')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT kind FROM kinds.entry')).toBe('credit')

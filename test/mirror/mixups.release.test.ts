@@ -71,8 +71,11 @@ test('a restored schema in another database continues the archive only with cons
   expect(await mirrors.once('cloned', ...RULE)).toMatchObject(failure('--once --accept-database'))
   await using snapshot = await PostgresServer.start('', postgres)
   snapshot.query('SELECT pg_promote()')
-  mirrors.url = snapshot.url()
-  expect(await mirrors.once('cloned', ...RULE)).toMatchObject(failure('--once --accept-database'))
+  const { hostname, port } = new URL(snapshot.url())
+  for (const url of [snapshot.url(), `${postgres.url()}?host=${hostname}&port=${port}`]) {
+    mirrors.url = url
+    expect(await mirrors.once('cloned', ...RULE)).toMatchObject(failure('--once --accept-database'))
+  }
   expect(await db.count('cloned/')).toBe(1)
   mirrors.url = clone.url()
   expect(await mirrors.once('cloned', ...RULE, '--accept-database')).toMatchObject({ status: 0 })
@@ -155,7 +158,7 @@ test('a single table from an earlier dump is filled again, as is a column that w
   expect(postgres.query('SELECT value FROM single.n')).toBe('2')
 })
 
-test('a table that is swapped for a copy stops the mirror, and --rebuild makes the view read the copy', async () => {
+test('a running mirror fills a table that was swapped for a copy, and makes the view read it', async () => {
   const { cluster, postgres, db, deploy } = site
   await deploy('swapped', 'key n("swapped"): int;')
   await using mirrors = new Mirrors(cluster.addresses, postgres)
@@ -164,7 +167,8 @@ test('a table that is swapped for a copy stops the mirror, and --rebuild makes t
   postgres.query(`BEGIN; SET search_path = swapped; ALTER TABLE _typed_n RENAME TO old;
     CREATE TABLE _typed_n (LIKE old INCLUDING ALL); COMMIT`)
   await db.put('swapped', 1)
-  await expect(mirrors.died).rejects.toThrow('its view reads the old one; run --rebuild')
+  await mirrors.shows('SELECT value FROM swapped.n', '1')
+  await mirrors.kill('mirror')
   postgres.query('CREATE RULE guard AS ON DELETE TO swapped.n DO INSTEAD NOTHING')
   expect(await mirrors.once('swapped', '--rebuild')).toMatchObject({ status: 0 })
   expect(postgres.query('DROP TABLE swapped.old; SELECT value FROM swapped.n')).toBe('DROP TABLE\n1')
@@ -207,7 +211,30 @@ test('a node that starts elsewhere from a copy of the data directory is another 
   await Promise.all([leaderOf([address]), leaderOf([original])])
   await using others = new Mirrors([address], site.postgres)
   expect(await others.once(path)).toMatchObject(failure('run the mirror with --reload'))
+  await using both = new Mirrors([original, address], site.postgres)
+  expect(await both.once(path)).toMatchObject(failure('correct --server-ip'))
   expect(await mirrors.once(path)).toMatchObject({ status: 0 })
+})
+
+test('the mirror rejects the servers of a store and of its restored dump', async () => {
+  await using database = await PostgresServer.start()
+  await using restored = await PostgresServer.start()
+  const path = join(site.mirrors.directory, 'dumped.decree')
+  writeFileSync(path, 'module dumped; key n("n"): int;')
+  const [first = '', second = '', third = ''] = await freeAddresses(3)
+  const write = async (address: string) => {
+    await using db = await connect({ servers: [address] })
+    await db.put('n', 1)
+  }
+  await using _store = ProcessCluster.gateways([first, second], database.url())
+  for (const address of [first, second]) await write(address)
+  restored.query(database.dump())
+  await using _copy = ProcessCluster.gateways([third], restored.url())
+  await write(third)
+  await using mirrors = new Mirrors([first, second], site.postgres)
+  expect(await mirrors.once(path)).toMatchObject({ status: 0 })
+  await using mixed = new Mirrors([first, third], site.postgres)
+  expect(await mixed.once(path)).toMatchObject(failure('correct --server-ip'))
 })
 
 test.each([
@@ -239,7 +266,52 @@ test('--verify fails while a new column is empty', async () => {
   await mirrors.once('unfilled')
   await deploy('unfilled', entryOf('unfilled').replace('at: int', 'at: int, cents: int = 1'))
   postgres.query(`CREATE FUNCTION public.fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE division_by_zero; END';
-    CREATE TRIGGER interrupts BEFORE UPDATE ON unfilled._typed_entry FOR EACH ROW EXECUTE FUNCTION public.fail()`)
+    CREATE TRIGGER interrupts AFTER UPDATE ON unfilled._typed_entry FOR EACH ROW EXECUTE FUNCTION public.fail()`)
   expect(await mirrors.once('unfilled')).toMatchObject(failure('division_by_zero'))
   expect((await mirrors.once('unfilled', '--verify')).stdout).toContain('has yet to update the columns of entry')
+})
+
+test.each([
+  ['trigger', 'TRIGGER guard BEFORE INSERT ON trigger._archive_entry FOR EACH ROW EXECUTE FUNCTION trigger.skip()'],
+  ['rule', 'RULE guard AS ON DELETE TO rule._typed_entry DO INSTEAD NOTHING'],
+])('a %s that could skip rows stops the mirror', async (module, definition) => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy(module, entryOf(module))
+  await mirrors.once(module, ...RULE)
+  postgres.query(
+    `CREATE FUNCTION ${module}.skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'; CREATE ${definition}`,
+  )
+  await db.put(key(module, 1), OLD)
+  expect(await mirrors.once(module, ...RULE)).toMatchObject(failure(`has the ${module} guard`))
+  expect(await db.count(`${module}/`)).toBe(1)
+})
+
+test('a record whose field was renamed is not archived before its migration', async () => {
+  const { db, mirrors, deploy } = site
+  const deployField = (name: string) => deploy('early', entryOf('early').replace('at: int', `at: int, ${name}: int?`))
+  await deployField('fee')
+  await mirrors.once('early', ...RULE)
+  await db.put(key('early', 1), { ...OLD, fee: 1 })
+  await mirrors.once('early')
+  await deployField('feeCents')
+  expect(await mirrors.once('early', ...RULE)).toMatchObject(failure('migrate the records in Decree, and then'))
+  expect(await db.count('early/')).toBe(1)
+})
+
+test('a wait for a lock does not make the copy seem more recent', async () => {
+  const { cluster, postgres, db, deploy } = site
+  await deploy('waited', entryOf('waited'))
+  await using mirrors = new Mirrors(cluster.addresses, postgres)
+  mirrors.start('mirror', 'waited')
+  await mirrors.prints('mirror', 'is current')
+  postgres.query(`CREATE TABLE waited.log (at timestamptz);
+    CREATE RULE log AS ON UPDATE TO waited._status DO ALSO INSERT INTO waited.log VALUES (new.current_at)`)
+  await using blocker = await connectSql(postgres)
+  await blocker.query('BEGIN; LOCK waited.log; DELETE FROM waited.log')
+  await mirrors.shows(`SELECT now() - query_start > '2s' FROM pg_stat_activity WHERE wait_event_type = 'Lock'`, 't')
+  const blockedAt = postgres.query(`SELECT query_start FROM pg_stat_activity WHERE wait_event_type = 'Lock'`)
+  await blocker.query('COMMIT')
+  await db.put(key('waited', 1), OLD)
+  await mirrors.catchUp('waited', db)
+  expect(postgres.query(`SELECT min(at) < '${blockedAt}' FROM waited.log`)).toBe('t')
 })

@@ -274,7 +274,7 @@ class Run {
     await this.#workDuring(running, 'run the mirror with --reload')
     // The restored module lacks a currency of the rows that the reload sets aside.
     await this.#workDuring(this.#mirrors.once('bank', '--reload', '--yes', '--accept-changes'), 'is current')
-    await this.#sql.query(`UPDATE bank._archives SET doubt = NULL WHERE doubt LIKE 'the archived values of currency %'`)
+    await this.#sql.query(`UPDATE bank._archives SET doubt = NULL WHERE doubt LIKE 'values of currency %'`)
     this.#start()
   }
 

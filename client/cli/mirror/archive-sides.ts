@@ -67,7 +67,7 @@ export async function readSides(
     Totals & { relation: string; isCounted: boolean; isInUse: boolean; pending: Omit<Batch, 'to'> | null }
   >(
     `SELECT relation, a.batch::float8, skipped, moved::float8 AS records, checksum::float8, m.batch::json AS pending,
-        records > 0 OR archived_before IS NOT NULL AS "isInUse",
+        records > 0 OR archived_before IS NOT NULL OR (doubt IS NOT NULL AND moved > 0) AS "isInUse",
         (counted = to_regclass(quote_ident('_archive_' || relation))) IS TRUE AS "isCounted"
       FROM _archives a LEFT JOIN _moving m USING (relation)`,
   )

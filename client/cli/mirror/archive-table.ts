@@ -172,8 +172,11 @@ export class ArchiveTable {
       UNION ALL SELECT parts, value FROM _set_aside WHERE relation = ${this.#name} AND batch > 0
       UNION ALL SELECT (r ->> 'row')::jsonb -> 1, (r ->> 'row')::jsonb -> 2
         FROM _moving, json_array_elements(batch::json -> 'records') r WHERE relation = ${this.#name}`
-    const has = async (condition: string) =>
-      (await this.#run(`SELECT FROM (${rows}) rows WHERE ${condition} LIMIT 1`)).length > 0
+    const has = async (condition: string, from = rows) =>
+      (await this.#run(`SELECT FROM (${from}) rows WHERE ${condition} LIMIT 1`)).length > 0
+    // A live record could be archived before the migration of a renamed field reaches it.
+    const live = await this.#run('SELECT WHERE to_regclass($1) IS NOT NULL', [this.#tables.raw])
+    const withLive = live.length > 0 ? `${rows} UNION ALL SELECT parts, value FROM ${this.#tables.raw}` : rows
     const newValue = valueWithDefaults({ ...this.#relation, columns, isRetired: false })
     const lost: string[] = []
     for (const old of this.#relation.columns.filter(({ origin }) => origin?.startsWith('field '))) {
@@ -185,16 +188,16 @@ export class ArchiveTable {
       // Containment finds the hidden fields. Showing the new value in the old way finds the changed defaults.
       const isLost = `_jsonb(${before}) IS NOT NULL AND (${shown} <@ (${after})) IS NOT TRUE
         OR ${shown} IS DISTINCT FROM (SELECT ${shown} FROM (SELECT ${newValue} AS value) changed)`
-      if (await has(isLost)) lost.push(old.name)
+      if (await has(isLost, heir ? rows : withLive)) lost.push(old.name)
     }
     for (const { name, isLost } of narrowedParts(this.#relation.key, key)) if (await has(isLost)) lost.push(name)
     if (lost.length === 0) return []
-    const values = `the archived values of ${lost.join(', ')} in ${name}`
+    const values = `values of ${lost.join(', ')} in the archived key ${name}`
     // Only an accepted run can finish a pending batch, and SQL cannot migrate the archive before that.
     const isPending = (await this.#run(`SELECT FROM _moving WHERE relation = ${this.#name}`)).length > 0
     if (isPending) await this.addDoubt(`${values} may need a migration in SQL`)
-    const when = isPending ? 'after accepting this, because a batch is unfinished' : 'first'
-    const advice = `after a rename or a change of a default, store the values in SQL ${when}`
+    const when = isPending ? 'after accepting this, because a batch is unfinished' : 'before accepting this'
+    const advice = `after a rename or a change of a default, migrate the records in Decree, and then store the values in SQL ${when}`
     return [{ acceptance: 'changes', text: `this version would hide or change ${values} (${advice})` }]
   }
 

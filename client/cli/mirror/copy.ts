@@ -144,10 +144,13 @@ export class Copy {
     for (const { raw, typed } of [...this.#cleared].map(tablesOf))
       await this.#target.query(`ANALYZE ${raw}, ${typed}`, [], WHOLE_TABLE_MS_MAX)
     this.#cleared.clear()
+    // The update may wait for a lock, so it cannot read the clock itself.
+    const [clock] = await this.#target.query<{ s: number }>('SELECT extract(epoch FROM clock_timestamp())::float8 AS s')
+    const currentAt = clock && currentAtMs !== undefined ? clock.s - (performance.now() - currentAtMs) / 1_000 : null
     const updated = await this.#target.query(
       `UPDATE _status SET position = $1, history = $1, revision = $2,
-        current_at = coalesce(clock_timestamp() - $3 * interval '1 ms', current_at) WHERE position = $4 RETURNING 1`,
-      [position, revision, currentAtMs === undefined ? null : performance.now() - currentAtMs, this.position],
+        current_at = coalesce(to_timestamp($3), current_at) WHERE position = $4 RETURNING 1`,
+      [position, revision, currentAt, this.position],
     )
     if (updated.length === 0) throw new DecreeError('unreachable', 'a reload was requested, or SQL has changed a table')
     this.position = position
@@ -155,6 +158,7 @@ export class Copy {
 
   async commit({ isDurable = false } = {}): Promise<void> {
     await this.layout.complete()
+    await this.layout.checkPlaces()
     await checkTables(this.#target, [...this.layout.relations.values()])
     const complete = this.layout.isComplete ? 'NOT EXISTS (SELECT FROM _problems)' : 'false'
     await this.#target.query(`UPDATE _status SET complete = NOT complete WHERE complete <> (${complete})`)

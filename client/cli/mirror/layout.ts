@@ -1,5 +1,6 @@
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import { type ArchiveRecord, covers, hasSameLayout } from '../../admin/modules/archives.ts'
+import { DecreeError } from '../../errors.ts'
 import { claimArchives, isOwnedBy } from './archive-sides.ts'
 import { ArchiveTable } from './archive-table.ts'
 import { describeReordering, inheritFromRaw, inheritOldKeys, inheritPartNames, isReordering } from './inherit.ts'
@@ -42,6 +43,8 @@ import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 /** The pause after a query has prevented a change of a table or view. */
 const RETRY_MS = 3_000
 
+const placedTables = ({ name }: Relation) => ['_decree_mirror', tableName('raw', name), tableName('typed', name)]
+
 /**
  * Brings the tables and views to one version of a module, without making reports wait. A new column takes three steps:
  * `alterTables` adds it in a short transaction, and `complete` fills it and then adds it to the view.
@@ -76,6 +79,8 @@ export class Layout {
   #existing = new Map<string, string | null>()
   /** A hash of the query of `_problems`. */
   #problems: string | null = null
+  /** By name, the oids of the relations' tables when the layout was opened. */
+  #oids: Record<string, number> = {}
   #dueMs = 0
 
   private constructor(target: Target, identity: Identity, log: (line: string) => void) {
@@ -132,6 +137,7 @@ export class Layout {
       else await layout.#dropTyped(old)
     }
     for (const table of PRIVATE_TABLES) await layout.#restrict(table)
+    await layout.#readPlaces()
     await layout.#save()
     return layout
   }
@@ -143,9 +149,9 @@ export class Layout {
     )
     this.#existing = new Map(names.map(({ name, options }) => [name, options]))
     // A restore may have omitted the data of some tables, or may have replaced only some.
-    const placeOf = await this.#readPlaces()
+    await this.#readPlaces()
     const isRestored = (relation: Relation) =>
-      placeOf(relation).some((each) => relation.place?.includes(each) === false)
+      this.#placeOf(relation).some((each) => relation.place?.includes(each) === false)
     if (stored.some(isRestored)) await requestReload(this.#target, true)
     const [state] = await this.#target.query<{ problems: string | null; rebuild: boolean }>(
       'SELECT problems, rebuild FROM _decree_mirror FOR UPDATE',
@@ -394,16 +400,30 @@ export class Layout {
     return false
   }
 
-  async #readPlaces() {
+  async #readPlaces(): Promise<void> {
     const { database, oids } = await readPlace(this.#target)
     this.database = database
-    const tables = (name: string) => ['_decree_mirror', tableName('raw', name), tableName('typed', name)]
-    return ({ name }: Relation) => [database, ...tables(name).flatMap((table) => oids[table] ?? [])]
+    this.#oids = oids
+  }
+
+  #placeOf(relation: Relation) {
+    return [this.database, ...placedTables(relation).flatMap((table) => this.#oids[table] ?? [])]
+  }
+
+  /** Throws if a table has been replaced, because the new one may lack changes. The next `Layout` reloads it. */
+  async checkPlaces(): Promise<void> {
+    const names = [...this.relations.values()].flatMap(placedTables)
+    const [replaced] = await this.#target.query<{ name: string }>(
+      'SELECT name FROM unnest($1::text[], $2::oid[]) t (name, id) WHERE to_regclass(quote_ident(name)) <> id',
+      [names, names.map((name) => this.#oids[name])],
+    )
+    if (replaced !== undefined) throw new DecreeError('unreachable', `the table ${replaced.name} has been replaced`)
   }
 
   async #save(): Promise<void> {
-    const placeOf = await this.#readPlaces()
-    const relations = JSON.stringify(Array.from(this.relations.values(), (each) => ({ ...each, place: placeOf(each) })))
+    const relations = JSON.stringify(
+      Array.from(this.relations.values(), (each) => ({ ...each, place: this.#placeOf(each) })),
+    )
     await this.#target.query('UPDATE _decree_mirror SET relations = $1, problems = $2', [relations, this.#problems])
   }
 }

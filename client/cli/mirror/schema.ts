@@ -164,6 +164,9 @@ export async function readSchema(target: Target) {
   return { identity: { id, module }, relations: named, selected: keys }
 }
 
+/** Bits of `pg_trigger.tgtype`. */
+const BEFORE_EACH_ROW = 3
+
 /**
  * Throws a Refusal if SQL has made a table unsafe. Some statements identify a row by its ctid, which is unique only
  * within a partition. No trigger reports the rows that a foreign key changes in the mirror's own session.
@@ -177,6 +180,10 @@ export async function checkTables(target: Target, relations: readonly Relation[]
           WHERE inhparent = c.oid OR inhrelid = c.oid
         UNION ALL SELECT format('has the foreign key %I, which would change or delete its rows; drop that', conname)
           FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f' AND NOT ARRAY[confdeltype, confupdtype] <@ '{a,r}'
+        UNION ALL SELECT format('has the trigger %I, which could skip or change its rows; drop that, or run it AFTER', tgname)
+          FROM pg_trigger WHERE tgrelid = c.oid AND tgtype & ${BEFORE_EACH_ROW} = ${BEFORE_EACH_ROW} AND tgenabled <> 'D'
+        UNION ALL SELECT format('has the rule %I, which could skip its rows; drop that', rulename)
+          FROM pg_rewrite WHERE ev_class = c.oid AND is_instead
         UNION ALL SELECT 'has been replaced, and its view reads the old one; run --rebuild' FROM pg_rewrite r
           WHERE ev_class = to_regclass(view) AND rulename = '_RETURN'
             AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = r.tableoid AND objid = r.oid AND refobjid = c.oid)

@@ -5,7 +5,7 @@ import { quoted } from '../../../lang/tools/visible.ts'
 import { SerialQueue } from '../../../proto/util/serial-queue.ts'
 import { epochAt } from '../../../proto/wire/epochs.ts'
 import { ARCHIVES_PREFIX } from '../../../proto/wire/modules.ts'
-import { type ClusterAccess, fetchClusterStatus } from '../../admin/fetch-status.ts'
+import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { type NamedDefinition, readArchives } from '../../admin/modules/archives.ts'
 import { listIndexes } from '../../admin/modules/indexes.ts'
 import { modulesOf, sendToLeader } from '../../admin/modules/transports.ts'
@@ -24,9 +24,9 @@ import { formatPosition, isSameCluster, parsePosition, splitLineage } from '../.
 import { readSource } from '../modules/check-file.ts'
 import { isPath } from '../selected-module.ts'
 import { isDeployed } from './module-file.ts'
+import { findServers, SEVERAL_CLUSTERS } from './servers.ts'
 
 const READ_ADVICE = `mirror needs a valid token with --read "${ARCHIVES_PREFIX}"`
-export const SEVERAL_CLUSTERS = 'the servers belong to different clusters'
 const TIMEOUT_MS = 10_000
 /** `current_at` stops advancing if the module cannot be checked for this long. Programs may still reach the leader through a follower. */
 const MODULE_AGE_MS_MAX = 10_000
@@ -109,19 +109,16 @@ export class Source {
       throw invalid(
         `the deployed module has other parts, fields or defaults for ${stale.name}; deploy or update the module's file, or pass the module's name instead`,
       )
-    if (loaded !== this.module) await this.#findServers()
+    if (loaded !== this.module) this.servers = await findServers(this.#options.access, (each) => this.#readEpoch(each))
     this.module = loaded
     this.deployed = deployed
     this.#loadedAtMs = performance.now()
   }
 
-  async #findServers(): Promise<void> {
-    const servers = await fetchClusterStatus(this.#options.access)
-    const byCluster = new Map(servers.flatMap((each) => (each.reached ? [[each.status.cluster, each.address]] : [])))
-    this.servers = [...new Set([...this.#options.access.servers, ...servers.map(({ address }) => address)])]
-    byCluster.delete('')
-    if (byCluster.size > 1)
-      throw invalid(`${SEVERAL_CLUSTERS}: ${[...byCluster.values()].join(', ')}; correct --server-ip`)
+  async #readEpoch(address: string) {
+    const source = await Source.connect({ ...this.#options, access: { ...this.#options.access, servers: [address] } })
+    const { current } = await source.compareHistory('0').finally(() => source.close())
+    return splitLineage(parsePosition(current)?.lineage).epoch
   }
 
   #parse(text: string): Source['module'] {

@@ -10,7 +10,7 @@ const REUSED = 'another record has the key or the parts of an archived one'
 const SET_ASIDE = '_set_aside has rows without a batch, which may belong in the archive'
 
 const RETIRED =
-  'the view lacks the archived records, because their key is no longer declared or selected; to continue the archive under a new key, give that key the old name before archiving it'
+  'the view lacks the archived records, because their key is no longer declared or selected; to continue the archive under a new key, give that key this name before archiving it: '
 const OLD_PART = 'the archived row has a part that is no longer declared'
 /** The problem of a record that is in the copy. Any other problem in `_unstorable` concerns an undeclared key. */
 export const REPLACED = 'PostgreSQL cannot store U+0000, so it was replaced with U+FFFD'
@@ -166,7 +166,12 @@ export function problemsQuery(relations: readonly Relation[]): string {
       `SELECT ${literal(relation.name)}, _key, _problem FROM ${tablesOf(relation).typed} WHERE _problem IS NOT NULL`,
   )
   const isCopied = `problem = ${literal(REPLACED)}`
-  const retired = relations.flatMap(({ name, isRetired }) => (isRetired ? literal(name) : []))
+  const retired = relations
+    .filter(({ isRetired }) => isRetired)
+    .map(
+      ({ name, declared }) =>
+        `SELECT relation, NULL, ${literal(RETIRED + declared)} FROM _archives WHERE records > 0 AND relation = ${literal(name)}`,
+    )
   return [
     // With WHERE instead of CASE, a reader's own condition could see the hidden keys first.
     `SELECT relation, CASE WHEN ${isCopied} THEN key END AS key,
@@ -174,7 +179,7 @@ export function problemsQuery(relations: readonly Relation[]): string {
     'SELECT relation, NULL, problem FROM _notices',
     'SELECT relation, NULL, problem FROM _archives WHERE problem IS NOT NULL',
     'SELECT relation, NULL, doubt FROM _archives WHERE doubt IS NOT NULL',
-    `SELECT relation, NULL, ${literal(RETIRED)} FROM _archives WHERE records > 0 AND relation = ANY(ARRAY[${retired.join()}]::text[])`,
+    ...retired,
     // No restore can show a row without a batch. Such rows come from `--accept-loss`, and from version 0.9.0.
     `SELECT relation, NULL, ${literal(SET_ASIDE)} FROM _archives a
       WHERE EXISTS (SELECT FROM _set_aside WHERE batch IS NULL AND relation = a.relation OFFSET 0)`,

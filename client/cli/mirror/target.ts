@@ -58,7 +58,9 @@ export class Target {
   static async open(url: string, schema: string): Promise<Target> {
     if (schema === '' || Buffer.byteLength(schema) > SCHEMA_BYTES_MAX)
       throw invalid(`the name of the schema must have 1 to ${SCHEMA_BYTES_MAX} bytes`)
-    const target = new Target(await connect(url), addressIn(url), schema)
+    const client = await connect(url)
+    // The URL may leave the host and the port to the environment.
+    const target = new Target(client, `postgres://${client.host}:${client.port}/${client.database}`, schema)
     try {
       await target.query(target.#begin)
       const [backend] = await target.query<{ pid: number }>('SELECT pg_backend_pid() AS pid')
