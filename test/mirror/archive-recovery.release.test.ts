@@ -137,7 +137,7 @@ test('rows that a restored copy gives to the archive are in doubt if a field was
   await mirrors.once('unmigrated', ...RULE)
   await deploy('unmigrated', entryOf('unmigrated').replace('key: string?', 'name: string?'))
   postgres.query(`DROP SCHEMA unmigrated CASCADE; ${dump}`)
-  const { status, stdout } = await mirrors.once('unmigrated', ...RULE, '--accept-loss')
+  const { status, stdout } = await mirrors.once('unmigrated', ...RULE, '--accept-loss', '--accept-changes')
   expect([status, stdout]).toEqual([5, expect.stringContaining('values of key')])
 })
 
