@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 // The entry point of `npm run bench`. `--help` describes the benchmarks.
+import { fileURLToPath } from 'node:url'
 
 /** The benchmarks with separate command lines. Each reads the remaining arguments from `process.argv`. */
 const COMMANDS = new Map<string, () => Promise<unknown>>([
@@ -23,7 +24,8 @@ const [name = '', ...args] = process.argv.slice(2)
 const command = COMMANDS.get(name)
 const plain = PLAIN.get(name)
 if (command !== undefined) {
-  process.argv.splice(2, 1)
+  // A benchmark may run its own script again, inside network namespaces.
+  process.argv.splice(1, 2, fileURLToPath(new URL(`${name}/run.js`, import.meta.url)))
   await command()
 } else if (plain !== undefined && args.length === 0) process.stdout.write(`${await plain()}\n`)
 else await import('./run.ts')

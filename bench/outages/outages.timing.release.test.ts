@@ -7,7 +7,7 @@ import { text as readAll } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 
-const OUTAGES = fileURLToPath(new URL('../../dist/bench/outages/run.js', import.meta.url))
+const BENCH = fileURLToPath(new URL('../../dist/bench/main.js', import.meta.url))
 
 let directory = ''
 beforeEach(() => {
@@ -16,7 +16,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
 async function outages(args: readonly string[]) {
-  const child = spawn(process.execPath, [OUTAGES, ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
+  const child = spawn(process.execPath, [BENCH, 'outages', ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
   const [[status], out, err] = await Promise.all([once(child, 'exit'), readAll(child.stdout), readAll(child.stderr)])
   return { status, out, err }
 }
@@ -44,6 +44,11 @@ describe('npm run bench -- outages', { timeout: 300_000 }, () => {
     expect(readFileSync(`${output}.md`, 'utf8')).toMatch(
       /^# Perseus\n\n- Machine: .*\| kill -9 \| the leader \| lost \|/s,
     )
+  })
+
+  test('runs in its default network, which consists of namespaces for root', async () => {
+    const { status, out } = await outages(['--tries', '1', '--faults', 'nothing', '--calls', 'one'])
+    expect({ status, out }).toEqual({ status: 0, out: expect.stringContaining('Every counter matches') })
   })
 
   test('grows and shrinks a cluster and replaces its original nodes without a failed call', async () => {
