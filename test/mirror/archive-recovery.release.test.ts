@@ -224,6 +224,9 @@ test.each([0, 2])("a dump with %i archived rows keeps its last copies if Decree'
     expect(postgres.query(state)).toBe('1700000000005,1700000000006,1700000000007|f')
   }
   expect(await mirrors.once(name, '--schema', `second${count}`)).toMatchObject({ status: 5 })
+  // The same state results if the mirror is killed before it has recreated the key.
+  await db.delete(`archive-progress/${name}/entry`)
+  expect(await mirrors.once(name)).toMatchObject(failure('--once --accept-loss'))
 })
 
 test('an accepted loss leaves the pending repeats of the lost rows in Decree', async () => {
