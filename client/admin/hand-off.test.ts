@@ -1,14 +1,22 @@
-import { expect, it, vi } from 'vitest'
+import { promisify } from 'node:util'
+import { Server, ServerCredentials } from '@grpc/grpc-js'
+import { expect, it, onTestFinished } from 'vitest'
+import { MemberStatus, StatusResponse, type StoreServer, StoreService } from '../../proto/gen/decree/v1/store.ts'
 import { credentialsOf } from '../access.ts'
-import { silent } from './doctor/testing/case.ts'
-import { A, B, C, healthy } from './doctor/testing/statuses.ts'
-import { fetchClusterStatus } from './fetch-status.ts'
 import { handOff } from './hand-off.ts'
 
-vi.mock('./fetch-status.ts', { spy: true })
-
 it('waits for the end of an election', async () => {
-  const leaderless = healthy({ [A]: { why: 'unknown host' }, [B]: { peers: silent(A) }, [C]: { peers: silent(A) } })
-  vi.mocked(fetchClusterStatus).mockResolvedValueOnce(leaderless).mockResolvedValue(healthy({}))
-  expect(await handOff({ servers: [B], credentials: credentialsOf({}) }, A, 60_000)).toEqual({ from: A, leader: A })
+  const server = new Server()
+  onTestFinished(() => server.forceShutdown())
+  const port = await promisify(server.bindAsync.bind(server))('127.0.0.1:0', ServerCredentials.createInsecure())
+  const address = `127.0.0.1:${port}`
+  const id = '1'.repeat(16)
+  const members = [{ ...MemberStatus.decode(new Uint8Array()), id, address }]
+  const node = { ...StatusResponse.decode(new Uint8Array()), id, address, cluster: 'c', ballot: 1, members }
+  const states = [{ role: 'candidate' }]
+  const status: StoreServer['status'] = (_call, respond) =>
+    respond(null, { ...node, ...(states.shift() ?? { role: 'leader', leader: id }) })
+  server.addService({ status: StoreService.status }, { status })
+  const result = await handOff({ servers: [address], credentials: credentialsOf({}) }, address, 60_000)
+  expect(result).toEqual({ from: address, leader: address })
 })
