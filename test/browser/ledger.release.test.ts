@@ -141,7 +141,7 @@ it('does not call an edit saved that has failed', async () => {
   await replaceText('Value', '{"balance":13}')
   await page.context().setOffline(true)
   await button('Save').click()
-  await page.getByRole('region', { name: 'Key account/1002' }).getByText('not responding').waitFor()
+  await page.getByRole('region', { name: 'Key account/1002' }).locator('form').getByText('not responding').waitFor()
   expect(await page.getByText(/^Saved\./).count()).toBe(0)
   await page.context().setOffline(false)
   await button('Discard').click()
