@@ -111,7 +111,7 @@ test('an archive passes to another layout only with consent, and finds its recor
   )
 
   await deploy('names', 'key other("other"): int;')
-  expect((await mirrors.once('names')).stdout).toContain('the view lacks the archived records')
+  expect((await mirrors.once('names')).stdout).toMatch(/the view lacks the archived records.*this name.*: transfer/)
   expect(postgres.query('SELECT count(*), (SELECT count(*) FROM names.entry) FROM names._archive_entry')).toBe('8|0')
 })
 

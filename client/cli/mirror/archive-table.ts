@@ -97,8 +97,7 @@ export class ArchiveTable {
 
   /** Reads every row, and computes its hash again. */
   async count(basis: Basis): Promise<Count> {
-    const absent = await this.#run('SELECT WHERE to_regclass($1) IS NULL', [this.#tables.archive])
-    if (absent.length > 0) return { records: 0, checksum: 0, changed: 0, outside: 0 }
+    if (!(await this.#target.has(this.#tables.archive))) return { records: 0, checksum: 0, changed: 0, outside: 0 }
     const rowsOf = (table: string) =>
       `SELECT batch, 1 AS records, hash AS checksum, hash <> ${CURRENT_HASH} AS is_changed FROM ${table} t`
     const sum = (column: string) =>
@@ -175,8 +174,8 @@ export class ArchiveTable {
     const has = async (condition: string, from = rows) =>
       (await this.#run(`SELECT FROM (${from}) rows WHERE ${condition} LIMIT 1`)).length > 0
     // A live record could be archived before the migration of a renamed field reaches it.
-    const live = await this.#run('SELECT WHERE to_regclass($1) IS NOT NULL', [this.#tables.raw])
-    const withLive = live.length > 0 ? `${rows} UNION ALL SELECT parts, value FROM ${this.#tables.raw}` : rows
+    const { raw } = this.#tables
+    const withLive = (await this.#target.has(raw)) ? `${rows} UNION ALL SELECT parts, value FROM ${raw}` : rows
     const newValue = valueWithDefaults({ ...this.#relation, columns, isRetired: false })
     const lost: string[] = []
     for (const old of this.#relation.columns.filter(({ origin }) => origin?.startsWith('field '))) {

@@ -60,10 +60,8 @@ export class History {
   async #hasSameRecords(progress: Progress): Promise<boolean> {
     const findings = new Findings()
     const copied = []
-    for (const relation of (await readSchema(this.#target)).relations) {
-      const tables = await this.#run(`SELECT WHERE to_regclass(${literal(tablesOf(relation).raw)}) IS NOT NULL`)
-      if (!relation.isRetired && tables.length > 0) copied.push(relation)
-    }
+    for (const relation of (await readSchema(this.#target)).relations)
+      if (!relation.isRetired && (await this.#target.has(tablesOf(relation).raw))) copied.push(relation)
     const isCompared = await compareRecords(this.#source, this.#target, copied, this.#position, findings, progress)
     return isCompared && findings.differences === 0
   }

@@ -305,8 +305,7 @@ export class Layout {
     if (!this.#has('typed', relation)) return
     await this.#target.query(`DROP TABLE ${tablesOf(relation).typed} CASCADE`)
     await this.#target.query('DELETE FROM _unstorable WHERE relation = $1', [relation.name])
-    const problems = await this.#target.query(`SELECT WHERE to_regclass('_problems') IS NOT NULL`)
-    if (problems.length === 0) this.#existing.delete('_problems')
+    if (!(await this.#target.has('_problems'))) this.#existing.delete('_problems')
   }
 
   /** Recomputes the typed rows of the keys that `filter` selects, and writes those that differ. */

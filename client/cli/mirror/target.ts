@@ -94,6 +94,11 @@ export class Target {
     }
   }
 
+  /** Whether the schema has a table or view with this SQL name. */
+  async has(name: string): Promise<boolean> {
+    return (await this.query('SELECT WHERE to_regclass($1) IS NOT NULL', [name])).length > 0
+  }
+
   /** Runs `work`. If it fails with an SQLSTATE that matches `expected`, undoes it and returns the error. */
   async attempt(expected: RegExp, work: () => Promise<unknown>): Promise<DecreeError | undefined> {
     await this.query('SAVEPOINT attempt')

@@ -38,8 +38,7 @@ export async function verify(source: Source, target: Target, progress: Progress)
     }
   await checkTables(target, relations)
   for (const { name } of relations)
-    if ((await target.query('SELECT WHERE to_regclass($1) IS NULL', [identifier(name)])).length > 0)
-      findings.add(`the view ${name} is missing`)
+    if (!(await target.has(identifier(name)))) findings.add(`the view ${name} is missing`)
   const acceptances: Acceptance[] = []
   const damaged = new Set<string>()
   for (const each of sides) {
