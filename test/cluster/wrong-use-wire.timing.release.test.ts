@@ -205,7 +205,8 @@ describe('three nodes that receive malformed traffic', () => {
   })
 
   it('ignore a node from another cluster, and log it once', async () => {
-    const strange = peerMessage({ cluster: 'another', body: handoff })
+    const standing = { progress: 1, witnessed: 0, slot: 0, checksum: 0 }
+    const strange = peerMessage({ cluster: 'another', standing, body: handoff })
     await each((address) => stream(address, exchange, [peerHello(), strange, strange], 0))
     for (const address of cluster.addresses) {
       const logLines = await waitFor(
