@@ -3,6 +3,7 @@ import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
+import { administer } from '../../client/admin.ts'
 import { Source } from '../../client/cli/mirror/source.ts'
 import { key } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
@@ -286,18 +287,6 @@ test.each([
   expect(await db.count(`${module}/`)).toBe(1)
 })
 
-test('a record whose field was renamed is not archived before its migration', async () => {
-  const { db, mirrors, deploy } = site
-  const deployField = (name: string) => deploy('early', entryOf('early').replace('at: int', `at: int, ${name}: int?`))
-  await deployField('fee')
-  await mirrors.once('early', ...RULE)
-  await db.put(key('early', 1), { ...OLD, fee: 1 })
-  await mirrors.once('early')
-  await deployField('feeCents')
-  expect(await mirrors.once('early', ...RULE)).toMatchObject(failure('migrate the records in Decree, and then'))
-  expect(await db.count('early/')).toBe(1)
-})
-
 test('a wait for a lock does not make the copy seem more recent', async () => {
   const { cluster, postgres, db, deploy } = site
   await deploy('waited', entryOf('waited'))
@@ -314,4 +303,52 @@ test('a wait for a lock does not make the copy seem more recent', async () => {
   await db.put(key('waited', 1), OLD)
   await mirrors.catchUp('waited', db)
   expect(postgres.query(`SELECT min(at) < '${blockedAt}' FROM waited.log`)).toBe('t')
+})
+
+test('an erasure in a copy of the schema needs consent', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('misled', entryOf('misled'))
+  await db.put(key('misled', 1), OLD)
+  await mirrors.once('misled', ...RULE)
+  postgres.query('CREATE DATABASE misled')
+  await using copy = await connectSql({ url: () => postgres.url('misled') })
+  await copy.query(postgres.dump('--schema', 'misled', '--inserts').replace(/^\\.*/gm, ''))
+  mirrors.url = postgres.url('misled')
+  const erase = ['--erase', 'entry', '--where', 'true', '--yes']
+  expect(await mirrors.once('misled', ...erase)).toMatchObject(failure('to erase here, add --accept-database'))
+  expect((await mirrors.once('misled', ...erase, '--accept-database')).stdout).toContain('1 archived record erased')
+})
+
+test.each(['archive-progress/rewound/', 'a'])("an exact restore of %s keeps an archive's totals", async (prefix) => {
+  const { cluster, db, mirrors, deploy } = site
+  await deploy('rewound', entryOf('rewound'))
+  await mirrors.once('rewound', ...RULE)
+  const admin = administer(cluster.addresses)
+  const path = join(mirrors.directory, `${prefix.length}.gz`)
+  await admin.backup(path)
+  await db.put(key('rewound', prefix.length), OLD)
+  await mirrors.once('rewound', ...RULE)
+  await expect(admin.restorePrefix(path, prefix, { exact: true })).rejects.toThrow('--exact cannot change them')
+  expect(await mirrors.once('rewound', '--verify')).toMatchObject({ status: 0 })
+})
+
+test('the copy does not count as current while an open transaction holds the revision still', async () => {
+  await using database = await PostgresServer.start()
+  const servers = await freeAddresses(1)
+  await using _store = ProcessCluster.gateways(servers, database.url())
+  await using db = await connect({ servers })
+  await db.put('n', 0)
+  const path = join(site.mirrors.directory, 'held.decree')
+  writeFileSync(path, 'module held; key n("n"): int;')
+  await using source = await connectSource(path, servers)
+  await using operator = await connectSql(database)
+  await operator.query('BEGIN; ANALYZE')
+  await db.put('n', 1)
+  await source.loadModule()
+  const revision = await source.sampleRevision()
+  expect(source.currentAtMs(revision)).toBeUndefined()
+  // A watch that begins later has the write in its first batch.
+  const parts = source.watch(source.module.keys, '0')
+  expect((await parts.next()).value.changes).toMatchObject([{ value: 1 }])
+  expect(source.currentAtMs(revision)).toBeLessThan(performance.now())
 })

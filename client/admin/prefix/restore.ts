@@ -1,4 +1,5 @@
 import { quoted } from '../../../lang/tools/visible.ts'
+import { ARCHIVES_PREFIX } from '../../../proto/wire/modules.ts'
 import { invalid } from '../../arguments.ts'
 import type { PartialChange } from '../../errors.ts'
 import { programOf, type Request, stateOf } from '../../program/requests.ts'
@@ -100,6 +101,7 @@ export async function restorePrefixFrom(
   const run = (record: (change: PartialChange) => void) =>
     use(async (programs) => {
       if (options.check) return restorePrefix(programs, backup, prefix, options, options.onProgress)
+      if (options.exact) await protectArchives(programs, backup, prefix)
       if (options.exact) await confirmSuspiciousBackup(programs, backup, prefix, options)
       revisionBefore = await readRevision(programs.request)
       const onWritten = (changed: number) => record({ changed, revisionBefore })
@@ -109,6 +111,17 @@ export async function restorePrefixFrom(
   const found = await trackChange('restored', run, reportOnExit).finally(backup.close)
   const undo = options.exact && found.written > 0 && revisionBefore !== undefined && { revisionBefore }
   return { ...found, time: new Date(backup.head.timeMs), ...backup.recovered, ...undo }
+}
+
+/** An earlier record of an archive could agree with a restored PostgreSQL, and hide the loss of the later batches. */
+async function protectArchives(programs: BulkRunner, backup: BackupFile, prefix: string): Promise<void> {
+  const covered = ARCHIVES_PREFIX.startsWith(prefix) ? ARCHIVES_PREFIX : prefix
+  if (!covered.startsWith(ARCHIVES_PREFIX)) return
+  const { different, added } = await restorePrefix(programs, backup, covered, { check: true })
+  if (different + added > 0)
+    throw invalid(
+      `the keys under ${ARCHIVES_PREFIX} show which records have been archived, so --exact cannot change them`,
+    )
 }
 
 /**

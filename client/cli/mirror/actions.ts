@@ -37,6 +37,10 @@ export async function runMirror(options: MirrorOptions): Promise<CommandResult> 
       others.push(
         `_set_aside still has ${countText(erasure.setAside, 'row')} with an erased key but other values; erase such rows with another condition`,
       )
+    if (erasure.stored > 0)
+      others.push(
+        `the condition is true for the stored form of ${countText(erasure.stored, 'other record')}; to erase those too, write stored instead of value`,
+      )
     const erased = `${countText(erasure.erased, 'archived record')} erased; ${text}`
     return withProblems(erased, schema, { ...status, others }, erasure)
   }

@@ -15,6 +15,8 @@ export interface Erasure {
   readonly live: number | null
   /** The rows in `_set_aside` that have an erased key, but do not meet the condition. A migration may have missed them. */
   readonly setAside: number
+  /** The remaining rows that meet the condition only as they are stored. Adding defaults removes undeclared nested fields. */
+  readonly stored: number
 }
 
 const jsonOf = (rows: Rows) => `[${rows.map(({ row }) => row).join()}]`
@@ -166,28 +168,32 @@ export class ArchiveTable {
 
   /** Finds the archived values that a new version would hide or change. A removal may be half of a rename. */
   async findLostValues({ columns, key }: Pick<Relation, 'columns' | 'key'>): Promise<readonly Fault[]> {
-    const { name, isRetired } = this.#relation
-    const rows = `SELECT parts, value FROM ${this.#tables.archive}
-      UNION ALL SELECT parts, value FROM _set_aside WHERE relation = ${this.#name} AND batch > 0
+    const { name, isRetired, isArchived } = this.#relation
+    const rowsOf = async (table: string) =>
+      (await this.#target.has(table)) ? `SELECT parts, value FROM ${table} UNION ALL` : ''
+    const rows = `${await rowsOf(this.#tables.archive)} SELECT parts, value FROM _set_aside WHERE relation = ${this.#name} AND batch > 0
       UNION ALL SELECT (r ->> 'row')::jsonb -> 1, (r ->> 'row')::jsonb -> 2
         FROM _moving, json_array_elements(batch::json -> 'records') r WHERE relation = ${this.#name}`
     const has = async (condition: string, from = rows) =>
       (await this.#run(`SELECT FROM (${from}) rows WHERE ${condition} LIMIT 1`)).length > 0
     // A live record could be archived before the migration of a renamed field reaches it.
-    const { raw } = this.#tables
-    const withLive = (await this.#target.has(raw)) ? `${rows} UNION ALL SELECT parts, value FROM ${raw}` : rows
+    const withLive = `${await rowsOf(this.#tables.raw)} ${rows}`
+    const origins = this.#relation.columns.map(({ origin }) => origin)
+    const hasNewField = columns.some(({ origin }) => origin?.startsWith('field ') && !origins.includes(origin))
     const newValue = valueWithDefaults({ ...this.#relation, columns, isRetired: false })
     const lost: string[] = []
     for (const old of this.#relation.columns.filter(({ origin }) => origin?.startsWith('field '))) {
       const heir = columns.find(({ origin, isDeclared }) => isDeclared && origin === old.origin)
       const before = old.filtered ?? old.json
       const after = heir?.filtered ?? heir?.json ?? 'NULL::jsonb'
-      if (after === before || !(heir || old.isDeclared || isRetired)) continue
+      if (after === before || !(heir || old.isDeclared || isRetired || !isArchived)) continue
       const shown = `jsonb_strip_nulls(${before})`
-      // Containment finds the hidden fields. Showing the new value in the old way finds the changed defaults.
-      const isLost = `_jsonb(${before}) IS NOT NULL AND (${shown} <@ (${after})) IS NOT TRUE
-        OR ${shown} IS DISTINCT FROM (SELECT ${shown} FROM (SELECT ${newValue} AS value) changed)`
-      if (await has(isLost, heir ? rows : withLive)) lost.push(old.name)
+      const isHidden = `_jsonb(${before}) IS NOT NULL AND (${shown} <@ (${after})) IS NOT TRUE`
+      // Showing the new value in the old way finds the changed defaults.
+      const isChanged = `${shown} IS DISTINCT FROM (SELECT ${shown} FROM (SELECT ${newValue} AS value) changed)`
+      // The copy may be too old to have the records that use a renamed field.
+      const mayBeRenamed = old.isDeclared && !heir && hasNewField
+      if (mayBeRenamed || (await has(isHidden, withLive)) || (await has(isChanged))) lost.push(old.name)
     }
     for (const { name, isLost } of narrowedParts(this.#relation.key, key)) if (await has(isLost)) lost.push(name)
     if (lost.length === 0) return []
@@ -220,8 +226,8 @@ export class ArchiveTable {
    */
   async erase(condition: string, own: Totals): Promise<Erasure> {
     const { raw, typed, archive } = this.#tables
-    const matches = (table: string) => `ctid IN (SELECT _row FROM (SELECT ctid AS _row, key, parts, value AS stored,
-      ${valueWithDefaults(this.#relation)} AS value FROM ${table}) rows WHERE (${condition}\n))`
+    const matches = (table: string, value = valueWithDefaults(this.#relation)) => `ctid IN (SELECT _row FROM
+      (SELECT ctid AS _row, key, parts, value AS stored, ${value} AS value FROM ${table}) rows WHERE (${condition}\n))`
     const aside = matches('_set_aside WHERE relation = $1')
     const [counts] = await this.#run<Erasure>(
       `WITH shown AS (DELETE FROM ${archive} WHERE ${matches(archive)} RETURNING key, batch, hash),
@@ -233,7 +239,8 @@ export class ArchiveTable {
           FROM (TABLE shown UNION ALL SELECT * FROM hidden WHERE NOT ${inHistory(own)}) rows GROUP BY batch)
       SELECT count(DISTINCT key)::float8 AS erased, (SELECT count(*) FROM ${raw} WHERE ${matches(raw)})::float8 AS live,
           (SELECT count(*) FROM _set_aside WHERE relation = $1 AND key IN (SELECT key FROM shown))::float8
-            - (SELECT count(*) FROM hidden WHERE key IN (SELECT key FROM shown)) AS "setAside"
+            - (SELECT count(*) FROM hidden WHERE key IN (SELECT key FROM shown)) AS "setAside",
+          (SELECT count(*) FROM ${archive} WHERE ${matches(archive, 'value')} AND key NOT IN (SELECT key FROM shown))::float8 AS stored
         FROM (TABLE shown UNION ALL TABLE hidden) rows`,
       [this.#relation.name],
     )

@@ -287,7 +287,8 @@ export class Archives {
         await copies.keepLiveRows(true, arriving, other)
     }
     await table.markCounted(basis)
-    if (own.records + basis.records + faults.length > 0) await this.#layout.invalidate(relation.name)
+    // SQL may have changed the parts of a row, but not its key.
+    if (own.records + basis.records + faults.length > 0) await this.#layout.invalidate(relation.name, count.changed > 0)
     this.#counted.add(relation.name)
   }
 
@@ -304,6 +305,9 @@ export class Archives {
         `${name} names both a key and another key's view; name the archive's table instead, such as ${tableName('archive', name)}`,
       )
     if (!relation?.isArchived) throw new Refusal(`${name} has no archive in ${this.#target.subject}`)
+    const [elsewhere] = checkLocation(this.#sidesOf(relation), this.#database)
+    if (elsewhere && !this.#options.accepted.includes('database'))
+      throw new Refusal(`${elsewhere.text}; correct the URL, or to erase here, add --accept-database`)
     // The view keeps a record whose archived row was changed or deleted without the trigger.
     await this.#inspectAll([], false, relation)
     const counts = await new ArchiveTable(this.#target, relation).erase(condition, this.#sidesOf(relation).own)

@@ -104,7 +104,10 @@ export function addMirrorCommand(define: Define, streams: Streams): void {
     .option('--accept-loss', 'with --once: continue although archived records, or their totals in Decree, are missing')
     .option('--accept-changes', "with --once: accept an archive's rows that SQL or the module has changed")
     .option('--accept-layout', "with --once: accept an archived key's new layout, after its migration in Decree")
-    .option('--accept-database', 'with --once and --archive: accept that the archive has another database or URL now')
+    .option(
+      '--accept-database',
+      'with --erase, or --once and --archive: accept that the archive has another database or URL',
+    )
     .option(
       '--erase <key>',
       "delete this key's archived records that meet the condition of --where, and exit",
@@ -121,7 +124,7 @@ function archiveOptionsOf(given: Options): ArchiveOptions {
     'older-than': olderThan[0],
     'dry-run': given.dryRun,
     'accept-partial-indexes': acceptPartialIndexes,
-    'accept-database': given.acceptDatabase,
+    'accept-database': given.acceptDatabase && given.erase === undefined,
   }
   for (const [name, value] of Object.entries(flags))
     if (value && archive.length === 0) throw new UsageError(`--${name} needs --archive.`)

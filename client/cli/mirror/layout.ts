@@ -184,9 +184,10 @@ export class Layout {
     return this.relation(name).filled !== fillingOf(this.relation(name))
   }
 
-  /** Makes `complete` compute all rows of the view again. */
-  async invalidate(name: string): Promise<void> {
-    this.relations.set(name, { ...this.relation(name), filled: '' })
+  /** Makes `complete` compute all rows of the view again. With `hasOldKeys`, it also looks for rows with equal parts from now on. */
+  async invalidate(name: string, hasOldKeys = false): Promise<void> {
+    this.relations.set(name, { ...this.relation(name), filled: '', ...(hasOldKeys && { hasOldKeys }) })
+    if (hasOldKeys) await this.#indexParts(this.relation(name))
     this.isComplete = false
     await this.#save()
   }
@@ -214,7 +215,7 @@ export class Layout {
     const { name } = relation
     this.names.set(declared.name, name)
     const columns = columnsOf(declared, old?.columns ?? [])
-    if (old && this.#has('archive', old))
+    if (old && relation.isArchived)
       this.changes.push(...(await new ArchiveTable(this.#target, old).findLostValues({ columns, key: relation.key })))
     for (const [at, column] of columns.entries()) {
       const before = old?.columns[at]
@@ -276,13 +277,17 @@ export class Layout {
     await this.#restrict(tables.raw)
     if (!relation.isArchived) return
     await this.#restrict(tables.archive)
-    const byParts = `CREATE INDEX IF NOT EXISTS _named_${hashOf(relation.name)} ON ${tables.archive} USING hash (parts)`
-    if (relation.hasOldKeys) await target.query(byParts, [], WHOLE_TABLE_MS_MAX)
+    if (relation.hasOldKeys) await this.#indexParts(relation)
     const name = literal(relation.name)
     await target.query(`INSERT INTO _archives (relation) VALUES (${name}) ON CONFLICT DO NOTHING`)
     // The trigger's lock keeps further batches out of the table while the statement runs.
     if (await this.#watchWrites(tables.archive, 'BEFORE', `_changed(${name})`))
       await target.query(`UPDATE _archives SET counted = NULL WHERE relation = ${name}`)
+  }
+
+  async #indexParts(relation: Relation): Promise<void> {
+    const index = `_named_${hashOf(relation.name)} ON ${tablesOf(relation).archive} USING hash (parts)`
+    await this.#target.query(`CREATE INDEX IF NOT EXISTS ${index}`, [], WHOLE_TABLE_MS_MAX)
   }
 
   async #restrict(table: string): Promise<void> {
@@ -385,7 +390,8 @@ export class Layout {
   async alterTables(): Promise<void> {
     const statements = [...this.#alterations.values()].flatMap(({ statements }) => statements)
     if (statements.length === 0 || !(await this.#tryToAlter(statements))) return
-    for (const [name, { result }] of this.#alterations) this.relations.set(name, result)
+    for (const [name, { result }] of this.#alterations)
+      this.relations.set(name, { ...result, hasOldKeys: this.relation(name).hasOldKeys === true })
     this.#alterations.clear()
     await this.#save()
     await this.#target.commit()

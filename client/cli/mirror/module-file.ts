@@ -39,10 +39,13 @@ const hasFieldsOnce = memoize((own: Type) =>
   memoize((deployed: Type): boolean => {
     if (own.kind !== 'record' || deployed.kind !== 'record')
       return !('of' in own && 'of' in deployed) || hasFields(own.of, deployed.of)
+    // The variants share the column of a field, so one of them cannot omit it.
     return pairVariants(own, deployed).every(([variant, twin = variant]) =>
-      variant.fields.every(({ name, type, defaultText }) => {
+      own.fields.every(({ name }) => {
+        const mine = fieldNamed(variant, name)
         const field = fieldNamed(twin, name)
-        return field !== undefined && field.defaultText === defaultText && hasFields(type, field.type)
+        if (mine === undefined || field === undefined) return mine === field
+        return field.defaultText === mine.defaultText && hasFields(mine.type, field.type)
       }),
     )
   }),

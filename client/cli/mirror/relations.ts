@@ -28,7 +28,7 @@ export interface Relation {
   readonly columns: readonly Column[]
   /** Whether the relation has, or has had, a table of archived records. */
   readonly isArchived?: boolean
-  /** Whether the layout has changed, so that an archived record can have another key than it would have now. Absent in format 2. */
+  /** Whether the layout or SQL has changed the parts, so that an archived record can have another key than it would have now. Absent in format 2. */
   readonly hasOldKeys?: boolean
   /** Whether the key is no longer declared or selected. The view is then empty. */
   readonly isRetired?: boolean

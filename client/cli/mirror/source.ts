@@ -14,7 +14,7 @@ import { invalid } from '../../arguments.ts'
 import { connectSession } from '../../connect.ts'
 import { Database } from '../../database.ts'
 import { DecreeError } from '../../errors.ts'
-import { createRequester, type Request } from '../../program/requests.ts'
+import { createRequester, programOf, type Request, type State, stateOf } from '../../program/requests.ts'
 import { convertLanguageErrors } from '../../program/tools.ts'
 import { dialGrpc } from '../../session/grpc.ts'
 import type { Session } from '../../session/session.ts'
@@ -55,9 +55,11 @@ export class Source {
   readonly #db: Database
   readonly #options: SourceOptions
   /** Revisions of the cluster, with the times at which they were requested. */
-  readonly #samples: { readonly revision: bigint; readonly atMs: number }[] = []
+  readonly #samples: (State & { readonly atMs: number })[] = []
   readonly #loads = new SerialQueue()
   #loadedAtMs = 0
+  /** When the latest watch began. */
+  #watchedAtMs = 0
   #parsed = { text: '', keys: [] as readonly DeclaredKey[] }
 
   static async connect({ module, access, timeoutMs = TIMEOUT_MS }: SourceOptions): Promise<Source> {
@@ -137,15 +139,21 @@ export class Source {
   /** Returns the cluster's revision. Fails while a backup is being restored. */
   async sampleRevision(): Promise<bigint> {
     const atMs = performance.now()
-    const revision = await this.#db.revision({ timeoutMs: this.#options.timeoutMs })
-    if (this.#samples.push({ revision, atMs }) > SAMPLES_MAX) this.#samples.shift()
-    return revision
+    const state = stateOf(await this.#session.execute(programOf('', {}), false, { timeoutMs: this.#options.timeoutMs }))
+    if (this.#samples.push({ ...state, atMs }) > SAMPLES_MAX) this.#samples.shift()
+    return state.at
   }
 
-  /** The latest time at which the cluster is known to have had no transaction after `revision`. */
+  /**
+   * The latest time whose transactions the watch has certainly delivered when it reports `revision`. In a database, an open
+   * transaction can hold the revision still while others commit.
+   */
   currentAtMs(revision: bigint): number | undefined {
     const untilMs = this.#loadedAtMs + MODULE_AGE_MS_MAX
-    return this.#samples.findLast((sample) => sample.revision <= revision && sample.atMs <= untilMs)?.atMs
+    return this.#samples.findLast(
+      ({ at, isExact, atMs }) =>
+        atMs <= untilMs && (isExact || atMs <= this.#watchedAtMs ? at <= revision : at < revision),
+    )?.atMs
   }
 
   readArchives(): ReturnType<typeof readArchives> {
@@ -219,6 +227,7 @@ export class Source {
   /** Uses a single watch for all `keys`, because separate watches would split transactions. */
   async *watch(keys: readonly DeclaredKey[], after: string, signal?: AbortSignal): AsyncGenerator<WatchBatch, never> {
     const prefix = commonPrefix(keys)
+    this.#watchedAtMs = performance.now()
     try {
       yield* this.#db.watch(prefix, { after, parts: true, progress: true, signal })
     } catch (cause) {

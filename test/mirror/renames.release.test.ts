@@ -1,0 +1,73 @@
+// A developer renames or removes a field, or an operator renames a part's value.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { key } from '../../client/index.ts'
+import { shareSite } from './site.ts'
+
+const site = shareSite()
+const RULE = ['--archive', 'entry', '--by', 'at', '--older-than', '1h']
+const OLD = { at: 1_700_000_000_000 }
+const failure = (text: string) => ({ status: 1, stderr: expect.stringContaining(text) })
+
+const deployFields = (module: string, fields: string) =>
+  site.deploy(module, `key entry("${module}", id: int): {at: int, ${fields}};`)
+
+test.each([
+  { module: 'copied', steps: ['archive', 'put', 'copy', 'rename'] },
+  { module: 'uncopied', steps: ['archive', 'put', 'rename'] },
+  { module: 'unarchived', steps: ['put', 'copy', 'rename'] },
+  { module: 'followed', steps: ['put', 'copy', 'rename', 'copy'] },
+  { module: 'nested', steps: ['archive', 'put', 'copy', 'rename'] },
+] as const)('a record is not archived before its renamed field is migrated: $module', async ({ module, steps }) => {
+  const { db, mirrors } = site
+  const isNested = module === 'nested'
+  const deployField = (name: string) => deployFields(module, isNested ? `costs: {${name}: int?}` : `${name}: int?`)
+  const actions = {
+    archive: () => mirrors.once(module, ...RULE),
+    put: () => db.put(key(module, 1), isNested ? { ...OLD, costs: { fee: 1 } } : { ...OLD, fee: 1 }),
+    copy: () => mirrors.once(module),
+    rename: () => deployField('feeCents'),
+  }
+  await deployField('fee')
+  for (const step of steps) await actions[step]()
+  expect(await mirrors.once(module, ...RULE)).toMatchObject(failure('migrate the records in Decree, and then'))
+  expect(await db.count(`${module}/`)).toBe(1)
+  expect(await mirrors.once(module, ...RULE, '--accept-changes')).toMatchObject({ status: 0 })
+})
+
+test('a record is reported if SQL has given an archived row the same parts', async () => {
+  const { postgres, db, mirrors } = site
+  await deployFields('rekeyed', 'cents: int?')
+  await db.put(key('rekeyed', 1), OLD)
+  await mirrors.once('rekeyed', ...RULE)
+  postgres.query(`UPDATE rekeyed._archive_entry SET parts = '{"id": 2}'`)
+  // The new column is added in a later transaction, which must not undo the acceptance.
+  await deployFields('rekeyed', 'cents: int?, memo: string?')
+  expect(await mirrors.once('rekeyed', '--accept-changes')).toMatchObject({ status: 0 })
+  await db.put(key('rekeyed', 2), OLD)
+  expect(await mirrors.once('rekeyed', ...RULE)).toMatchObject({ status: 5 })
+  expect(await db.count('rekeyed/')).toBe(1)
+})
+
+test("a module's file cannot omit a field in only some variants", async () => {
+  const { mirrors, deploy } = site
+  const payWith = (field: string) => `key pay("pay", id: int): {kind: "card", fee: int} | {kind: "wire"${field}};`
+  const path = join(mirrors.directory, 'variants.decree')
+  writeFileSync(path, `module variants; ${payWith('')}`)
+  await deploy('variants', payWith(', iban: string?'))
+  expect(await mirrors.once(path)).toMatchObject({ status: 0 })
+  await deploy('variants', payWith(', fee: int?'))
+  expect(await mirrors.once(path)).toMatchObject(failure("deploy or update the module's file"))
+})
+
+test('an erasure reports the rows in which only an undeclared field meets the condition', async () => {
+  const { db, mirrors } = site
+  await deployFields('unlisted', 'payer: {country: string = "DE"}')
+  await db.put(key('unlisted', 1), { ...OLD, payer: { email: 'ann@example.com' } })
+  await mirrors.once('unlisted', ...RULE)
+  const eraseBy = (column: string) =>
+    mirrors.once('unlisted', '--erase', 'entry', '--where', `${column} -> 'payer' ? 'email'`, '--yes')
+  expect(await eraseBy('value')).toMatchObject({ status: 5, stdout: expect.stringContaining('write stored instead') })
+  expect(await eraseBy('stored')).toMatchObject({ status: 0, stdout: expect.stringContaining('1 archived record') })
+})
