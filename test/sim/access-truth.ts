@@ -14,14 +14,18 @@ export const TENANT_PREFIX = 'tenant/'
  */
 export class AccessTruth {
   #tokens: readonly Token[] = []
+  #version = -1
 
   /** Checks the next chosen decree, and applies its changes to the access tokens. */
   add(slot: number, { entries, sessions }: Patch): void {
     const access = entries.get(ACCESS_KEY)
     const next = access === undefined ? this.#tokens : Tokens.decode(access.value).all
+    // A decree has only the last of several changes, and the earlier ones may have preceded a write.
+    const earlier =
+      access !== undefined && access.version > this.#version + 1 ? [...this.#tokens, ...next] : this.#tokens
     for (const [key, { revision, value }] of entries) {
       if (!key.startsWith(TENANT_PREFIX)) continue
-      const tokens = access !== undefined && revision > access.revision ? next : this.#tokens
+      const tokens = access !== undefined && revision > access.revision ? next : earlier
       const token = tokens.find(({ hash, isSuspended }) => hash === value && !isSuspended)
       if (token?.write.some((prefix) => key.startsWith(prefix)) === true) continue
       const why = token === undefined ? 'with a token that was not valid' : `with the token ${token.name}`
@@ -33,6 +37,7 @@ export class AccessTruth {
       throw new Failure('access', `slot ${slot} records ${id}, whose token may not write`)
     }
     this.#tokens = next
+    this.#version = access?.version ?? this.#version
   }
 }
 
