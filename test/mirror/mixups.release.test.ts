@@ -20,11 +20,11 @@ const OLD = { at: 1_700_000_000_000 }
 const entryOf = (module: string) => `key entry("${module}", id: int): {at: int};`
 const failure = (text: string) => ({ status: 1, stderr: expect.stringContaining(text) })
 
-async function connectSource(module: string, servers: readonly string[]) {
+async function connectSource(module: string, servers: readonly string[], timeoutMs = PATIENCE_MS) {
   const source = await Source.connect({
     module,
     access: { servers, credentials: credentialsOf({}) },
-    timeoutMs: PATIENCE_MS,
+    timeoutMs,
   })
   return Object.assign(source, { [Symbol.asyncDispose]: () => source.close() })
 }
@@ -351,4 +351,27 @@ test('the copy does not count as current while an open transaction holds the rev
   const parts = source.watch(source.module.keys, '0')
   expect((await parts.next()).value.changes).toMatchObject([{ value: 1 }])
   expect(source.currentAtMs(revision)).toBeLessThan(performance.now())
+})
+
+test('a server that was absent at the start is not used without a check', async () => {
+  await using database = await PostgresServer.start()
+  const [present = '', absent = ''] = await freeAddresses(2)
+  await using first = ProcessCluster.gateways([present], database.url())
+  const write = async (address: string, value: number) => {
+    await using db = await connect({ servers: [address] })
+    await db.put('n', value)
+  }
+  await write(present, 1)
+  const path = join(site.mirrors.directory, 'returned.decree')
+  writeFileSync(path, 'module returned; key n("n"): int;')
+  await using source = await connectSource(path, [absent, present], 2_000)
+  await using mirrors = new Mirrors([absent, present], site.postgres)
+  mirrors.start('mirror', path, '--timeout', '2s')
+  await mirrors.prints('mirror', 'is current')
+  await using _second = ProcessCluster.gateways([absent], database.url())
+  await write(absent, 2)
+  await first.killAll()
+  await expect(source.sampleRevision()).rejects.toThrow(present)
+  await write(absent, 3)
+  await mirrors.shows('SELECT value FROM returned.n', '3')
 })

@@ -121,7 +121,8 @@ async function connectAndFollow(options: MirrorOptions, reporter: Reporter, run:
     for (const failures = failureLog((line) => log(`${subject}: ${line}`)); ; ) {
       await pause(intervalMs, undefined, stop)
       await act().then(failures.succeeded, (error) => {
-        if (once || stop.signal.aborted || !TEMPORARY.includes(DecreeError.from(error).code)) throw error
+        const isTemporary = TEMPORARY.includes(DecreeError.from(error).code)
+        if (once || stop.signal.aborted || source.omitsServers || !isTemporary) throw error
         failures.failed(error)
       })
     }

@@ -50,8 +50,8 @@ export async function enterSchema(target: Target, module: string): Promise<numbe
   const [stored] = await target.query<{ format: number; module: string }>(
     `SELECT format, module FROM ${identifier(target.schema)}._decree_mirror`,
   )
-  if (stored === undefined || stored.format > FORMAT)
-    throw new DecreeError('version_mismatch', `${subject} needs a newer decree-client`)
+  if (stored === undefined) throw invalid(`${subject} has empty tables; restore it with its data, or drop it`)
+  if (stored.format > FORMAT) throw new DecreeError('version_mismatch', `${subject} needs a newer decree-client`)
   if (stored.module !== module)
     throw invalid(`${subject} is a copy of the module ${stored.module}; choose another one with --schema`)
   return stored.format
@@ -175,7 +175,7 @@ export async function checkTables(target: Target, relations: readonly Relation[]
   const tables = relations.map(tablesOf)
   const [found] = await target.query<{ name: string; fault: string }>(
     `SELECT name, fault FROM unnest($1::text[], $2::text[]) t (name, view) JOIN pg_class c ON c.oid = to_regclass(name), LATERAL (
-        SELECT 'is unlogged, so a crash would empty it; make it logged, and run --rebuild' WHERE relpersistence <> 'p'
+        SELECT 'is unlogged, so a crash would empty it; stop the service, make it logged, and run --rebuild' WHERE relpersistence <> 'p'
         UNION ALL SELECT 'has partitions, or is one; move its rows to an ordinary table' FROM pg_inherits
           WHERE inhparent = c.oid OR inhrelid = c.oid
         UNION ALL SELECT format('has the foreign key %I, which would change or delete its rows; drop that', conname)

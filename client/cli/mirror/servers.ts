@@ -1,8 +1,19 @@
-import { type ClusterAccess, fetchClusterStatus, fetchNodeStatus } from '../../admin/fetch-status.ts'
+import { type ClusterAccess, fetchClusterStatus, fetchNodeStatus, reportedAddresses } from '../../admin/fetch-status.ts'
 import { usesPostgres } from '../../admin/health.ts'
 import { invalid } from '../../arguments.ts'
 
 export const SEVERAL_CLUSTERS = 'the servers belong to different clusters'
+
+/**
+ * Replaces the given addresses that do not respond with those of the members. An absent server cannot be checked, and
+ * may return with an old copy of the store. Returns undefined if there is nothing to replace.
+ */
+export async function replaceAbsentServers(access: ClusterAccess): Promise<readonly string[] | undefined> {
+  if (access.servers.length === 1) return undefined
+  const all = await Promise.all(access.servers.map((address) => fetchNodeStatus(access, address)))
+  const known = new Set(all.flatMap((each) => (each.reached ? [each.address, ...reportedAddresses(each.status)] : [])))
+  return known.size === 0 || access.servers.every((address) => known.has(address)) ? undefined : [...known]
+}
 
 /** Returns the given addresses and those of the members. Throws unless the servers that respond have the same store. */
 export async function findServers(

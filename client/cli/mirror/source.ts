@@ -24,7 +24,7 @@ import { formatPosition, isSameCluster, parsePosition, splitLineage } from '../.
 import { readSource } from '../modules/check-file.ts'
 import { isPath } from '../selected-module.ts'
 import { isDeployed } from './module-file.ts'
-import { findServers, SEVERAL_CLUSTERS } from './servers.ts'
+import { findServers, replaceAbsentServers, SEVERAL_CLUSTERS } from './servers.ts'
 
 const READ_ADVICE = `mirror needs a valid token with --read "${ARCHIVES_PREFIX}"`
 const TIMEOUT_MS = 10_000
@@ -48,6 +48,8 @@ export class Source {
   deployed: readonly DeclaredKey[] = []
   /** The given addresses, and those of the members when `module` was loaded. */
   servers: readonly string[] = []
+  /** Whether only a new connection can use some of the given addresses. */
+  omitsServers = false
   readonly request: Request
   /** Like `request`, but rests between programs. Its calls must not overlap. */
   readonly bulkRequest: Request
@@ -68,7 +70,12 @@ export class Source {
       undefined,
       dialGrpc(access.credentials),
     )
-    return new Source(session, { module, access, timeoutMs })
+    const source = new Source(session, { module, access, timeoutMs })
+    const servers = await replaceAbsentServers(access)
+    if (servers === undefined) return source
+    await source.close()
+    const restricted = await Source.connect({ module, access: { ...access, servers }, timeoutMs })
+    return Object.assign(restricted, { omitsServers: true })
   }
 
   private constructor(session: Session, options: SourceOptions) {
