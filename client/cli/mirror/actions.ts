@@ -39,7 +39,7 @@ export async function runMirror(options: MirrorOptions): Promise<CommandResult> 
       )
     if (erasure.stored > 0)
       others.push(
-        `the condition is true for the stored form of ${countText(erasure.stored, 'other record')}; to erase those too, write stored instead of value`,
+        `value omits undeclared fields of ${countText(erasure.stored, 'other record')} that would otherwise match; to test such a field, write stored instead`,
       )
     const erased = `${countText(erasure.erased, 'archived record')} erased; ${text}`
     return withProblems(erased, schema, { ...status, others }, erasure)

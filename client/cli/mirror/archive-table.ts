@@ -15,7 +15,7 @@ export interface Erasure {
   readonly live: number | null
   /** The rows in `_set_aside` that have an erased key, but do not meet the condition. A migration may have missed them. */
   readonly setAside: number
-  /** The remaining rows that meet the condition only as they are stored. Adding defaults removes undeclared nested fields. */
+  /** The remaining rows that meet the condition with their undeclared nested fields. Adding defaults removes those. */
   readonly stored: number
 }
 
@@ -240,7 +240,8 @@ export class ArchiveTable {
       SELECT count(DISTINCT key)::float8 AS erased, (SELECT count(*) FROM ${raw} WHERE ${matches(raw)})::float8 AS live,
           (SELECT count(*) FROM _set_aside WHERE relation = $1 AND key IN (SELECT key FROM shown))::float8
             - (SELECT count(*) FROM hidden WHERE key IN (SELECT key FROM shown)) AS "setAside",
-          (SELECT count(*) FROM ${archive} WHERE ${matches(archive, 'value')} AND key NOT IN (SELECT key FROM shown))::float8 AS stored
+          (SELECT count(*) FROM ${archive} WHERE NOT ${valueWithDefaults(this.#relation)} @> jsonb_strip_nulls(value)
+            AND ${matches(archive, 'value')} AND key NOT IN (SELECT key FROM shown))::float8 AS stored
         FROM (TABLE shown UNION ALL TABLE hidden) rows`,
       [this.#relation.name],
     )
