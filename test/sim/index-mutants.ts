@@ -58,7 +58,7 @@ export const INDEX_MUTANTS: readonly Mutant[] = [
     'a build skips a record',
     STEPS,
     'count += 1\n    bytes += valueBytes(record.value)',
-    'count += 1\n    if (count > 2) expected.pop()\n    bytes += 0',
+    'count += 1\n    if (count > 2) checked.pop()\n    bytes += 0',
   ),
   mutant(
     'a scan skips the values of a unique index',
