@@ -50,7 +50,7 @@ export async function enterSchema(target: Target, module: string): Promise<numbe
   const [stored] = await target.query<{ format: number; module: string }>(
     `SELECT format, module FROM ${identifier(target.schema)}._decree_mirror`,
   )
-  if (stored === undefined) throw invalid(`${subject} has empty tables; restore it with its data, or drop it`)
+  if (stored === undefined) throw invalid(`${subject} has no row in _decree_mirror; restore the schema with its data`)
   if (stored.format > FORMAT) throw new DecreeError('version_mismatch', `${subject} needs a newer decree-client`)
   if (stored.module !== module)
     throw invalid(`${subject} is a copy of the module ${stored.module}; choose another one with --schema`)
