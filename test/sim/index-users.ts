@@ -42,7 +42,7 @@ export program clear(tag: string) { delete scan ${list}(tag) limit 1; }
 export program skip(tag: string, n: int) { return [found.id for _, found in scan ${list}(tag) reverse offset n limit 2]; }
 export program labels() { return [now(), [[c.tags, item(c.name)] for _, c in scan ${list}() columns]]; }
 export program tagged(tag: string) { return [found.id for _, found in scan ${list}(tag)]; }
-export program find(mail: string) { return get byMail(mail); }
+export program find(mail: string) { return [(get byMail(mail))?.id, [found.id for _, found in scan byMail()]]; }
 export program list(group: string, cursor: string?) { return page byGroup(group) after cursor limit 2; }
 export program attempt(name: string, given: Item, tag: string, holder: string) {
   put item(name) given;
@@ -240,8 +240,10 @@ export class IndexUsers {
     const checkTagged = (value: Value, items: readonly Item[]) => expectEqual(value, idsWith(tag, items))
     const checkRetagged = (value: Value, items: readonly Item[]) =>
       expectEqual(value, [...(this.#stock === PLAIN_STOCK ? [] : totalsOf(tag, items)), idsWith(tag, items)])
-    const checkFound = (value: Value, items: readonly Item[]) =>
-      expectEqual(value && itemOf('', value).id, items.find((item) => item.mail === mail)?.id ?? null)
+    const checkFound = (value: Value, items: readonly Item[]) => {
+      const idsOf = (each: string) => items.filter((item) => item.mail === each).map(({ id }) => id)
+      expectEqual(value, [idsOf(mail)[0] ?? null, [...MAILS, 'r'].flatMap(idsOf)])
+    }
     const checkAttempt = (value: Value, items: readonly Item[]) => {
       checkTagged(value, items)
       const saved = items.find(({ key }) => key === `${ITEM_PREFIX}/${name}`)
