@@ -433,6 +433,8 @@ test('a run without its archive leaves no schema, and a restore into an existing
   expect(await mirrors.once('gone', ...RULE)).toMatchObject({ status: 0 })
   postgres.query(`UPDATE gone._decree_mirror SET relations = '[]'`)
   expect(await mirrors.once('gone', ...RULE)).toMatchObject(failure('is unknown to the mirror'))
+  postgres.query('DELETE FROM gone._decree_mirror')
+  expect(await mirrors.once('gone', ...RULE)).toMatchObject(failure('restore the schema with its data'))
 })
 
 test("a second schema stays incomplete without Decree's key, and can archive another key under a reused name", async () => {

@@ -1,7 +1,7 @@
 import type { ArchiveRecord, Totals } from '../../admin/modules/archives.ts'
 import { describeReordering, isReordering } from './inherit.ts'
 import type { Fault } from './refusal.ts'
-import { literal, narrowedParts, type Relation } from './relations.ts'
+import { type Column, literal, narrowedParts, type Relation } from './relations.ts'
 import { CURRENT_HASH, rowHash, tablesOf, valueWithDefaults } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 import { type Basis, type Batch, type Count, numberAfter } from './verdict.ts'
@@ -20,6 +20,7 @@ export interface Erasure {
 }
 
 const jsonOf = (rows: Rows) => `[${rows.map(({ row }) => row).join()}]`
+const isField = ({ origin }: Column) => origin?.startsWith('field ') === true
 
 /** Returns the condition for the rows of a history's batches. */
 function inHistory({ batch, skipped = [] }: Totals): string {
@@ -166,36 +167,44 @@ export class ArchiveTable {
     return this.#update(`doubt = concat_ws('; ', doubt, $1::text)`, [text])
   }
 
-  /** Finds the archived values that a new version would hide or change. A removal may be half of a rename. */
-  async findLostValues({ columns, key }: Pick<Relation, 'columns' | 'key'>): Promise<readonly Fault[]> {
-    const { name, isRetired, isArchived } = this.#relation
-    const rowsOf = async (table: string) =>
-      (await this.#target.has(table)) ? `SELECT parts, value FROM ${table} UNION ALL` : ''
-    const rows = `${await rowsOf(this.#tables.archive)} SELECT parts, value FROM _set_aside WHERE relation = ${this.#name} AND batch > 0
-      UNION ALL SELECT (r ->> 'row')::jsonb -> 1, (r ->> 'row')::jsonb -> 2
-        FROM _moving, json_array_elements(batch::json -> 'records') r WHERE relation = ${this.#name}`
-    const has = async (condition: string, from = rows) =>
-      (await this.#run(`SELECT FROM (${from}) rows WHERE ${condition} LIMIT 1`)).length > 0
+  /** Whether an archived, hidden or moving row meets an SQL condition. `withLive` includes the live records. */
+  async #hasRow(condition: string, withLive = false): Promise<boolean> {
+    const { raw, archive } = this.#tables
+    const queries = [
+      `SELECT parts, value FROM _set_aside WHERE relation = ${this.#name} AND batch > 0`,
+      `SELECT (r ->> 'row')::jsonb -> 1, (r ->> 'row')::jsonb -> 2
+        FROM _moving, json_array_elements(batch::json -> 'records') r WHERE relation = ${this.#name}`,
+    ]
+    for (const table of withLive ? [archive, raw] : [archive])
+      if (await this.#target.has(table)) queries.unshift(`SELECT parts, value FROM ${table}`)
+    return (await this.#run(`SELECT FROM (${queries.join(' UNION ALL ')}) rows WHERE ${condition} LIMIT 1`)).length > 0
+  }
+
+  /** Whether the new `columns` would hide or change a value of a field. A removal may be half of a rename. */
+  async #losesField(old: Column, columns: readonly Column[]): Promise<boolean> {
+    const { isRetired, isArchived, columns: oldColumns } = this.#relation
+    const heir = columns.find(({ origin, isDeclared }) => isDeclared && origin === old.origin)
+    const before = old.filtered ?? old.json
+    const after = heir?.filtered ?? heir?.json ?? 'NULL::jsonb'
+    if (after === before || !(heir || old.isDeclared || isRetired || !isArchived)) return false
+    // The copy may be too old to have the records that use a renamed field.
+    const isNew = ({ origin }: Column) => !oldColumns.some((each) => each.origin === origin)
+    if (old.isDeclared && !heir && columns.filter(isField).some(isNew)) return true
+    const shown = `jsonb_strip_nulls(${before})`
     // A live record could be archived before the migration of a renamed field reaches it.
-    const withLive = `${await rowsOf(this.#tables.raw)} ${rows}`
-    const origins = this.#relation.columns.map(({ origin }) => origin)
-    const hasNewField = columns.some(({ origin }) => origin?.startsWith('field ') && !origins.includes(origin))
+    if (await this.#hasRow(`_jsonb(${before}) IS NOT NULL AND (${shown} <@ (${after})) IS NOT TRUE`, true)) return true
+    // Showing the new value in the old way finds the changed defaults.
     const newValue = valueWithDefaults({ ...this.#relation, columns, isRetired: false })
+    return this.#hasRow(`${shown} IS DISTINCT FROM (SELECT ${shown} FROM (SELECT ${newValue} AS value) changed)`)
+  }
+
+  /** Finds the archived values that a new version would hide or change. */
+  async findLostValues({ columns, key }: Pick<Relation, 'columns' | 'key'>): Promise<readonly Fault[]> {
+    const { name } = this.#relation
     const lost: string[] = []
-    for (const old of this.#relation.columns.filter(({ origin }) => origin?.startsWith('field '))) {
-      const heir = columns.find(({ origin, isDeclared }) => isDeclared && origin === old.origin)
-      const before = old.filtered ?? old.json
-      const after = heir?.filtered ?? heir?.json ?? 'NULL::jsonb'
-      if (after === before || !(heir || old.isDeclared || isRetired || !isArchived)) continue
-      const shown = `jsonb_strip_nulls(${before})`
-      const isHidden = `_jsonb(${before}) IS NOT NULL AND (${shown} <@ (${after})) IS NOT TRUE`
-      // Showing the new value in the old way finds the changed defaults.
-      const isChanged = `${shown} IS DISTINCT FROM (SELECT ${shown} FROM (SELECT ${newValue} AS value) changed)`
-      // The copy may be too old to have the records that use a renamed field.
-      const mayBeRenamed = old.isDeclared && !heir && hasNewField
-      if (mayBeRenamed || (await has(isHidden, withLive)) || (await has(isChanged))) lost.push(old.name)
-    }
-    for (const { name, isLost } of narrowedParts(this.#relation.key, key)) if (await has(isLost)) lost.push(name)
+    for (const old of this.#relation.columns.filter(isField))
+      if (await this.#losesField(old, columns)) lost.push(old.name)
+    for (const part of narrowedParts(this.#relation.key, key)) if (await this.#hasRow(part.isLost)) lost.push(part.name)
     if (lost.length === 0) return []
     const values = `values of ${lost.join(', ')} in the archived key ${name}`
     // Only an accepted run can finish a pending batch, and SQL cannot migrate the archive before that.

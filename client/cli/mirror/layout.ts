@@ -73,8 +73,8 @@ export class Layout {
   isComplete = false
   readonly #target: Target
   readonly #log: (line: string) => void
-  /** For each relation whose typed table has other columns, the statements that change them, and the result. */
-  readonly #alterations = new Map<string, { readonly statements: readonly string[]; readonly result: Relation }>()
+  /** For each relation whose typed table has other columns, the new columns and the statements that create them. */
+  readonly #alterations = new Map<string, Pick<Relation, 'columns'> & { readonly statements: readonly string[] }>()
   /** The names in the schema, with the options of its views. */
   #existing = new Map<string, string | null>()
   /** A hash of the query of `_problems`. */
@@ -250,7 +250,7 @@ export class Layout {
         ...dropped.map((column) => `ALTER TABLE ${tablesOf(old).typed} DROP ${columnName(column)} CASCADE`),
       ]
       if (statements.length > 0) {
-        this.#alterations.set(name, { statements, result: { ...result, filled: '' } })
+        this.#alterations.set(name, { statements, columns: result.columns })
         // Until then, the old columns must not receive what is no longer declared.
         const columns = old.columns.map((column, at) =>
           relation.columns[at]?.isDeclared ? relation.columns[at] : undeclared(column),
@@ -390,8 +390,8 @@ export class Layout {
   async alterTables(): Promise<void> {
     const statements = [...this.#alterations.values()].flatMap(({ statements }) => statements)
     if (statements.length === 0 || !(await this.#tryToAlter(statements))) return
-    for (const [name, { result }] of this.#alterations)
-      this.relations.set(name, { ...result, hasOldKeys: this.relation(name).hasOldKeys === true })
+    for (const [name, { columns }] of this.#alterations)
+      this.relations.set(name, { ...this.relation(name), columns, filled: '' })
     this.#alterations.clear()
     await this.#save()
     await this.#target.commit()
