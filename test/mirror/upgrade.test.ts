@@ -72,6 +72,19 @@ test('an archive whose part was renamed under 0.9.0 opens whole', async () => {
   expect(await mirrors.once('old', '--verify')).toMatchObject({ status: 0 })
 })
 
+test('the upgrade stops before it hides the archived values of a field that was removed under 0.9.0', async () => {
+  const { postgres, mirrors, deploy } = site
+  await loadArchive()
+  await deploy('old', KEYS.replace('cents: int, ', ''))
+  postgres.query(`DELETE FROM old._set_aside;
+    UPDATE old._decree_mirror SET relations = relations::jsonb #- '{1,columns,1,isDeclared}' #- '{1,columns,1,fits}'`)
+  for (let attempt = 0; attempt < 2; attempt++)
+    expect(await mirrors.once('old')).toMatchObject({ status: 1, stderr: expect.stringContaining('values of cents') })
+  expect(postgres.query('SELECT count(cents) = count(*) FROM old.entry')).toBe('t')
+  await mirrors.once('old', '--accept-changes')
+  expect(postgres.query('SELECT count(cents), count(*) FROM old.entry')).toBe('0|5')
+})
+
 test('an archive that has followed its name to another layout under 0.9.0 is in doubt', async () => {
   const { postgres, mirrors, deploy } = site
   await loadArchive()

@@ -1,7 +1,7 @@
 import type { ArchiveRecord, Totals } from '../../admin/modules/archives.ts'
 import { describeReordering, isReordering } from './inherit.ts'
 import type { Fault } from './refusal.ts'
-import { type Column, literal, narrowedParts, type Relation } from './relations.ts'
+import { type Column, isField, literal, narrowedParts, type Relation } from './relations.ts'
 import { CURRENT_HASH, rowHash, tablesOf, valueWithDefaults } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 import { type Basis, type Batch, type Count, numberAfter } from './verdict.ts'
@@ -20,7 +20,6 @@ export interface Erasure {
 }
 
 const jsonOf = (rows: Rows) => `[${rows.map(({ row }) => row).join()}]`
-const isField = ({ origin }: Column) => origin?.startsWith('field ') === true
 
 /** Returns the condition for the rows of a history's batches. */
 function inHistory({ batch, skipped = [] }: Totals): string {

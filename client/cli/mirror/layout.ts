@@ -3,7 +3,7 @@ import { type ArchiveRecord, covers, hasSameLayout } from '../../admin/modules/a
 import { DecreeError } from '../../errors.ts'
 import { claimArchives, isOwnedBy } from './archive-sides.ts'
 import { ArchiveTable } from './archive-table.ts'
-import { describeReordering, inheritFromRaw, inheritOldKeys, inheritPartNames, isReordering } from './inherit.ts'
+import { describeReordering, inheritArchive, inheritFromRaw, inheritPartNames, isReordering } from './inherit.ts'
 import { type Fault, Refusal } from './refusal.ts'
 import {
   claimName,
@@ -162,7 +162,7 @@ export class Layout {
     const checked: Relation[] = []
     for (const relation of stored) {
       const isUnchecked = relation.hasOldKeys === undefined && this.#has('archive', relation)
-      checked.push(isUnchecked ? await inheritOldKeys(this.#target, relation) : relation)
+      checked.push(isUnchecked ? await inheritArchive(this.#target, relation) : relation)
     }
     return checked.map(inheritPartNames).map(({ relation, names }) => {
       if (names.size > 0) this.formerParts.set(relation.name, names)

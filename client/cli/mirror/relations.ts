@@ -192,6 +192,8 @@ export function columnsOf(declared: DeclaredKey, earlier: readonly Column[]): re
   return [...kept, ...wanted.values()]
 }
 
+export const isField = ({ origin }: Column): boolean => origin?.startsWith('field ') === true
+
 export function undeclared({ fits, isDeclared, ...column }: Column): Column {
   return column
 }
