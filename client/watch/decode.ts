@@ -1,3 +1,4 @@
+import { BEING_DELETED_EXPIRY } from '../../lang/keys.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { withJson } from '../program/result.ts'
 import { decodeValue, type Value } from '../value.ts'
@@ -52,18 +53,19 @@ function decodeSharedChange(change: KeyChange): WatchChange {
   return decoded
 }
 
-function decodeChange({ key, value, version, revision, previous }: KeyChange): WatchChange {
+function decodeChange({ key, value, version, revision, previous, expiresMs }: KeyChange): WatchChange {
   return {
     key,
     value: value === undefined ? null : decodeValue(value),
     version: BigInt(version),
     revision: BigInt(revision),
     ...(previous && { previous: previous.value === undefined ? null : decodeValue(previous.value) }),
+    ...(expiresMs === BEING_DELETED_EXPIRY && { beingDeleted: true }),
   }
 }
 
-function copyChange({ key, value, version, revision, previous }: WatchChange): WatchChange {
-  const copy = { key, value: copyValue(value), version, revision }
+function copyChange({ key, value, version, revision, previous, beingDeleted }: WatchChange): WatchChange {
+  const copy = { key, value: copyValue(value), version, revision, ...(beingDeleted && { beingDeleted }) }
   return withJson(previous === undefined ? copy : { ...copy, previous: copyValue(previous) })
 }
 

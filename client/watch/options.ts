@@ -42,6 +42,8 @@ export interface WatchChange<T = Value> {
    * for example after a restart.
    */
   readonly previous?: T | null
+  /** Set if a program has deleted an owner with thousands of keys. Later batches delete those keys, and finally the owner. */
+  readonly beingDeleted?: true
 }
 
 /** The changes made by one transaction, or by several transactions if `merged` or `reset` is set. */

@@ -51,7 +51,7 @@ export async function* follow(
         consistentFrom = await source.sampleRevision()
         isListing = false
       }
-      if (part.revision < consistentFrom || (await settlesBefore(next, dueMs))) continue
+      if (part.revision < consistentFrom || writer.halfDeleted.size > 0 || (await settlesBefore(next, dueMs))) continue
       consistentFrom = await archives.reconcile()
       if (part.revision < consistentFrom) continue
       await writer.flush()

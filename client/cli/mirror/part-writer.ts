@@ -18,6 +18,8 @@ export interface Reporter {
 export class PartWriter {
   /** Set when a record that does not fit has been written. */
   hasProblems = false
+  /** The owners whose deletion has begun. Until it has finished, the copy has half of a transaction. */
+  readonly halfDeleted = new Set<string>()
   readonly #source: Source
   readonly #copy: Copy
   readonly #keys: readonly DeclaredKey[]
@@ -61,9 +63,12 @@ export class PartWriter {
       this.#rows = this.#noRows()
       this.#held = this.#noRows()
       this.#isClearDue = true
+      this.halfDeleted.clear()
     }
     this.#isMidBatch = !last
     for (const change of changes) {
+      if (change.beingDeleted) this.halfDeleted.add(change.key)
+      else if (this.halfDeleted.size > 0) this.halfDeleted.delete(change.key)
       const isBusy = this.#throttle?.count(change.revision) && (change.version > 0n || change.value === null)
       const isHeld = isBusy || this.#held.has(change.key)
       if ((isHeld ? this.#held : this.#rows).add(change)) this.#records += 1
