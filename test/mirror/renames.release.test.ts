@@ -19,9 +19,10 @@ test.each([
   { module: 'unarchived', steps: ['put', 'copy', 'rename'] },
   { module: 'followed', steps: ['put', 'copy', 'rename', 'copy'] },
   { module: 'nested', steps: ['archive', 'put', 'copy', 'rename'] },
+  { module: 'nested_followed', steps: ['put', 'copy', 'rename', 'copy'] },
 ] as const)('a record is not archived before its renamed field is migrated: $module', async ({ module, steps }) => {
   const { db, mirrors } = site
-  const isNested = module === 'nested'
+  const isNested = module.startsWith('nested')
   const deployField = (name: string) => deployFields(module, isNested ? `costs: {${name}: int?}` : `${name}: int?`)
   const actions = {
     archive: () => mirrors.once(module, ...RULE),
@@ -62,12 +63,18 @@ test("a module's file cannot omit a field in only some variants", async () => {
 })
 
 test('an erasure reports the rows in which only an undeclared field meets the condition', async () => {
-  const { db, mirrors } = site
+  const { postgres, db, mirrors } = site
   await deployFields('unlisted', 'payer: {country: string = "DE"}')
-  await db.put(key('unlisted', 1), { ...OLD, payer: { email: 'ann@example.com' } })
+  const payer = { email: 'ann@example.com' }
+  await db.put(key('unlisted', 1), { ...OLD, payer })
+  await db.put(key('unlisted', 2), { at: Date.now(), payer })
   await mirrors.once('unlisted', ...RULE)
+  postgres.query(
+    `INSERT INTO unlisted._set_aside SELECT 'entry', 'unlisted/3', parts, value, 0 FROM unlisted._archive_entry`,
+  )
   const eraseBy = (column: string) =>
     mirrors.once('unlisted', '--erase', 'entry', '--where', `${column} -> 'payer' ? 'email'`, '--yes')
-  expect(await eraseBy('value')).toMatchObject({ status: 5, stdout: expect.stringContaining('write stored instead') })
-  expect(await eraseBy('stored')).toMatchObject({ status: 0, stdout: expect.stringContaining('1 archived record') })
+  expect(await eraseBy('value')).toMatchObject({ status: 5, stdout: expect.stringContaining('3 other records') })
+  await db.delete(key('unlisted', 2))
+  expect(await eraseBy('stored')).toMatchObject({ status: 0, stdout: expect.stringContaining('2 archived records') })
 })

@@ -183,7 +183,8 @@ export class ArchiveTable {
   async #losesField(old: Column, columns: readonly Column[]): Promise<boolean> {
     const { isRetired, isArchived, columns: oldColumns } = this.#relation
     const heir = columns.find(({ origin, isDeclared }) => isDeclared && origin === old.origin)
-    const before = old.filtered ?? old.json
+    // Before an archive begins, a nested field may have been renamed unnoticed.
+    const before = (isArchived && old.filtered) || old.json
     const after = heir?.filtered ?? heir?.json ?? 'NULL::jsonb'
     if (after === before || !(heir || old.isDeclared || isRetired || !isArchived)) return false
     // The copy may be too old to have the records that use a renamed field.
@@ -234,9 +235,15 @@ export class ArchiveTable {
    */
   async erase(condition: string, own: Totals): Promise<Erasure> {
     const { raw, typed, archive } = this.#tables
-    const matches = (table: string, value = valueWithDefaults(this.#relation)) => `ctid IN (SELECT _row FROM
-      (SELECT ctid AS _row, key, parts, value AS stored, ${value} AS value FROM ${table}) rows WHERE (${condition}\n))`
+    const withDefaults = valueWithDefaults(this.#relation)
+    const matching = (table: string, value = withDefaults) => `SELECT _row FROM
+      (SELECT ctid AS _row, key, parts, value AS stored, ${value} AS value FROM ${table}) rows WHERE (${condition}\n)`
+    const matches = (table: string) => `ctid IN (${matching(table)})`
     const aside = matches('_set_aside WHERE relation = $1')
+    const missed = [`${archive} WHERE`, `${raw} WHERE`, '_set_aside WHERE relation = $1 AND'].map((table) => {
+      const rows = `${table} NOT ${withDefaults} @> jsonb_strip_nulls(value)`
+      return `(SELECT count(*) FROM (${matching(rows, 'value')} EXCEPT ${matching(rows)}) missed)`
+    })
     const [counts] = await this.#run<Erasure>(
       `WITH shown AS (DELETE FROM ${archive} WHERE ${matches(archive)} RETURNING key, batch, hash),
         hidden AS (DELETE FROM _set_aside WHERE relation = $1 AND ${aside} RETURNING key, batch, hash),
@@ -248,8 +255,7 @@ export class ArchiveTable {
       SELECT count(DISTINCT key)::float8 AS erased, (SELECT count(*) FROM ${raw} WHERE ${matches(raw)})::float8 AS live,
           (SELECT count(*) FROM _set_aside WHERE relation = $1 AND key IN (SELECT key FROM shown))::float8
             - (SELECT count(*) FROM hidden WHERE key IN (SELECT key FROM shown)) AS "setAside",
-          (SELECT count(*) FROM ${archive} WHERE NOT ${valueWithDefaults(this.#relation)} @> jsonb_strip_nulls(value)
-            AND ${matches(archive, 'value')} AND key NOT IN (SELECT key FROM shown))::float8 AS stored
+          (${missed.join(' + ')})::float8 AS stored
         FROM (TABLE shown UNION ALL TABLE hidden) rows`,
       [this.#relation.name],
     )
