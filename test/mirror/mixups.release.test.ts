@@ -8,6 +8,7 @@ import { Source } from '../../client/cli/mirror/source.ts'
 import { key } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
+import { CLIENT, runCommand } from '../support/commands.ts'
 import { connect, PATIENCE_MS } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { leaderOf } from '../support/status.ts'
@@ -330,6 +331,39 @@ test.each(['archive-progress/rewound/', 'a'])("an exact restore of %s keeps an a
   await mirrors.once('rewound', ...RULE)
   await expect(admin.restorePrefix(path, prefix, { exact: true })).rejects.toThrow('--exact cannot change them')
   expect(await mirrors.once('rewound', '--verify')).toMatchObject({ status: 0 })
+})
+
+test("an import keeps an archive's totals", async () => {
+  const { cluster, db, mirrors, deploy } = site
+  await deploy('exported', entryOf('exported'))
+  await mirrors.once('exported', ...RULE)
+  const client = (...args: string[]) =>
+    runCommand([process.execPath, CLIENT, '--server-ip', cluster.addresses.join(), ...args])
+  const path = join(mirrors.directory, 'exported.jsonl')
+  writeFileSync(path, (await client('export', 'archive-progress/exported/')).stdout)
+  expect(await client('import', path)).toMatchObject({ status: 0, stdout: expect.stringContaining('imported 1 ') })
+  await db.put(key('exported', 1), OLD)
+  await mirrors.once('exported', ...RULE)
+  expect(await client('import', path)).toMatchObject(failure('import cannot change it'))
+  expect(await mirrors.once('exported', '--verify')).toMatchObject({ status: 0 })
+})
+
+test('no query sees half of the deletion of a large owner', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('owned', 'key tenant("owned", "tenant"): int; key item("owned", "item", id: int): int;')
+  await db.put('owned/tenant', 1)
+  for (let from = 0; from < 20_000; from += 500)
+    await db.run('for id in range($from, $from + 500) { put key("owned", "item", id) 1 ttl "owned/tenant"; }', { from })
+  await mirrors.once('owned')
+  postgres.query(`CREATE TABLE commits (items bigint);
+    CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO public.commits SELECT count(*) FROM owned.item; RETURN NULL; END';
+    CREATE TRIGGER note AFTER UPDATE OF revision ON owned._status EXECUTE FUNCTION note()`)
+  mirrors.start('mirror', 'owned')
+  await mirrors.prints('mirror', 'follows further changes')
+  await db.delete('owned/tenant')
+  await mirrors.shows('SELECT count(*) FROM owned.tenant', '0')
+  await mirrors.kill('mirror')
+  expect(postgres.query('SELECT DISTINCT items FROM commits ORDER BY 1')).toBe('0\n20000')
 })
 
 test('the copy does not count as current while an open transaction holds the revision still', async () => {

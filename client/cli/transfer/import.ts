@@ -2,14 +2,17 @@ import { closeSync, openSync, realpathSync, writeFileSync } from 'node:fs'
 import { zoneProblem } from '../../../lang/builtins/time-zones.ts'
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import { formatCount } from '../../../proto/util/number-text.ts'
+import { ARCHIVES_PREFIX } from '../../../proto/wire/modules.ts'
 import { accessOf, type ClusterConnection, diagnose } from '../../admin/diagnosis.ts'
 import { describePartialChange, readRevision } from '../../admin/partial-change.ts'
 import { systemReason } from '../../admin/words.ts'
+import { invalid } from '../../arguments.ts'
 import { Database } from '../../database.ts'
 import { DecreeError } from '../../errors.ts'
 import { load } from '../../load/load.ts'
 import type { LoadProgress } from '../../load/options.ts'
 import { createRequester } from '../../program/requests.ts'
+import type { Input } from '../../value.ts'
 import { createProgress, NO_PROGRESS, withRevisionBefore } from '../command-result.ts'
 import type { Connect } from '../connect-with-progress.ts'
 import { reportCommandFailure } from '../output.ts'
@@ -156,13 +159,14 @@ async function transfer(
   let overwritten = 0
   async function* entries() {
     for await (const entry of source.entries(prefix, rejects.add, notify, convert)) {
-      const [key, , origin, expiresMs] = entry
+      const [key, value, origin, expiresMs] = entry
       const isRepeated = (expiresMs === null || expiresMs > Date.now()) && seen.repeats(key)
       if (isRepeated && !reading.allow?.includes('repeats')) {
         rejects.add(origin, withRemedy(`the key ${quoted(key)} is repeated`, 'repeats'))
         continue
       }
       if (isRepeated) overwritten += 1
+      if (key.startsWith(ARCHIVES_PREFIX)) await protectArchive(new Database(connection.session), key, value, timeoutMs)
       yield entry
     }
   }
@@ -190,6 +194,13 @@ async function transfer(
   const { stored, resumed } = now
   const seconds = (performance.now() - beganMs) / 1_000
   return { stored, resumed, rejected, overwritten, seconds, error, isResumable: progressKey !== undefined }
+}
+
+/** An earlier record of an archive could agree with a restored PostgreSQL, and hide the loss of the later batches. */
+async function protectArchive(db: Database, key: string, value: Input, timeoutMs: number): Promise<void> {
+  const differs = await db.run('return exists $key && (get $key) != $value;', { key, value }, { timeoutMs })
+  if (differs.value)
+    throw invalid(`${quoted(key)} shows which records have been archived, so import cannot change it; remove that line`)
 }
 
 interface ImportResult extends LoadProgress {
