@@ -61,6 +61,13 @@ test('an archive of 0.9.0 keeps its rows, its last batch, and the rows that it h
   expect(await mirrors.once('old', '--verify')).toMatchObject({ status: 0 })
 })
 
+test('the upgrade records where an archive is, even without --archive', async () => {
+  await loadArchive()
+  await site.mirrors.once('old')
+  const place = expect.stringContaining('the schema "old" in postgres://')
+  expect(await site.db.get('archive-progress/old/entry')).toMatchObject({ database: { place } })
+})
+
 test('an archive whose part was renamed under 0.9.0 opens whole', async () => {
   const { postgres, mirrors, deploy } = site
   await loadArchive()

@@ -115,7 +115,7 @@ export class Archives {
       const isSuperseded =
         this.#consent.includes('layout') && !relation.isRetired && lacksLayout(progress, relation.key)
       if (isSuperseded) await writeNewLayouts(request, { ...progress, newLayouts: undefined })
-      const isMoved = this.#options.rules.length > 0 && !this.#isHere(progress)
+      const isMoved = !progress.database || (this.#options.rules.length > 0 && !this.#isHere(progress))
       const isOutdated =
         this.#recreated.delete(progress.key) || isMoved || !isDeepStrictEqual(progress.parts, relation.key.parts)
       if (isOutdated)
