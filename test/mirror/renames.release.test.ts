@@ -37,6 +37,17 @@ test.each([
   expect(await mirrors.once(module, ...RULE, '--accept-changes')).toMatchObject({ status: 0 })
 })
 
+test("an archive does not begin before a variant's renamed field is migrated", async () => {
+  const { db, mirrors, deploy } = site
+  await db.put(key('varied', 1), { ...OLD, kind: 'card', fee: 1 })
+  for (const field of ['fee', 'charge']) {
+    const variants = `{kind: "card", at: int, ${field}: int?} | {kind: "wire", at: int, fee: int}`
+    await deploy('varied', `key entry("varied", id: int): ${variants};`)
+    expect(await mirrors.once('varied')).toMatchObject({ status: 0 })
+  }
+  expect(await mirrors.once('varied', ...RULE)).toMatchObject(failure('would hide or change values of fee'))
+})
+
 test('a record is reported if SQL has given an archived row the same parts', async () => {
   const { postgres, db, mirrors } = site
   await deployFields('rekeyed', 'cents: int?')

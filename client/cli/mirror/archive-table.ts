@@ -183,8 +183,9 @@ export class ArchiveTable {
   async #losesField(old: Column, columns: readonly Column[]): Promise<boolean> {
     const { isRetired, isArchived, columns: oldColumns } = this.#relation
     const heir = columns.find(({ origin, isDeclared }) => isDeclared && origin === old.origin)
-    // Before an archive begins, a nested field may have been renamed unnoticed.
-    const before = (isArchived && old.filtered) || old.json
+    const stored = old.json === 'value' ? 'value' : `value -> ${literal(old.origin?.slice('field '.length) ?? '')}`
+    // A plain copy does not stop if a nested field, or that of a variant, is renamed.
+    const before = isArchived ? (old.filtered ?? old.json) : stored
     const after = heir?.filtered ?? heir?.json ?? 'NULL::jsonb'
     if (after === before || !(heir || old.isDeclared || isRetired || !isArchived)) return false
     // The copy may be too old to have the records that use a renamed field.
