@@ -85,7 +85,10 @@ test('an erasure reports the rows in which only an undeclared field meets the co
   )
   const eraseBy = (column: string) =>
     mirrors.once('unlisted', '--erase', 'entry', '--where', `${column} -> 'payer' ? 'email'`, '--yes')
-  expect(await eraseBy('value')).toMatchObject({ status: 5, stdout: expect.stringContaining('3 other records') })
+  expect(await eraseBy('value')).toMatchObject({
+    status: 5,
+    stdout: expect.stringMatching(/3 other records.*write stored instead/),
+  })
   await db.delete(key('unlisted', 2))
   expect(await eraseBy('stored')).toMatchObject({ status: 0, stdout: expect.stringContaining('2 archived records') })
 })
