@@ -1,8 +1,10 @@
-// A developer renames or removes a field, or an operator renames a part's value.
+// A developer renames, removes or migrates a field, or an operator renames a part's value.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { administer } from '../../client/admin.ts'
 import { key } from '../../client/index.ts'
+import { CLIENT, runCommand } from '../support/commands.ts'
 import { shareSite } from './site.ts'
 
 const site = shareSite()
@@ -46,6 +48,29 @@ test("an archive does not begin before a variant's renamed field is migrated", a
     expect(await mirrors.once('varied')).toMatchObject({ status: 0 })
   }
   expect(await mirrors.once('varied', ...RULE)).toMatchObject(failure('would hide or change values of fee'))
+})
+
+test('a migration that would miss archived records changes nothing until the user accepts that', async () => {
+  const { db, mirrors } = site
+  const admin = administer(mirrors.addresses)
+  const migration = (name: string) =>
+    `module ${name}; export program upgrade(name: string, old: any) { put name merge(old, {fee: old.fee * 100}); }`
+  await deployFields('scaled', 'fee: int')
+  await db.put(key('scaled', 1), { ...OLD, fee: 1 })
+  await admin.migrate('scaled/', migration('earlier'))
+  await mirrors.once('scaled', ...RULE)
+  await db.put(key('scaled', 2), { ...OLD, fee: 2 })
+  for (const prefix of ['scal', 'scaled/', key('scaled', 2)])
+    await expect(admin.migrate(prefix, migration('later'))).rejects.toThrow('the archive of scaled.entry')
+  expect(await db.get(key('scaled', 2))).toMatchObject({ fee: 2 })
+  expect(await admin.migrate('scaled/', migration('earlier'))).toMatchObject({ wasFinished: true })
+  expect(await admin.migrate('scaled2/', migration('unrelated'))).toMatchObject({ keys: 0 })
+  const path = join(mirrors.directory, 'later.decree')
+  writeFileSync(path, migration('later'))
+  const command = [process.execPath, CLIENT, '--server-ip', mirrors.addresses.join(), 'migrate', 'scaled/', path]
+  expect(await runCommand([...command, '--yes'])).toMatchObject(failure('--allow-partial'))
+  expect(await runCommand([...command, '--allow-partial'])).toMatchObject({ status: 0 })
+  expect(await db.get(key('scaled', 2))).toMatchObject({ fee: 200 })
 })
 
 test('a record is reported if SQL has given an archived row the same parts', async () => {

@@ -16,6 +16,7 @@ import { decodeValue, type Value } from '../../value.ts'
 import { BulkDriver, leaderCallCounter, type WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
 import { AdminRejection } from '../leader-client.ts'
+import { hasRecordsUnder, readArchives } from '../modules/archives.ts'
 import type { AdminModules } from '../modules/modules.ts'
 import { type ReportOnExit, trackChange } from '../partial-change.ts'
 import {
@@ -38,6 +39,8 @@ export interface MigrateOptions extends CallOptions {
   readonly module?: string | undefined
   /** Accepts writes that remove a key's expiry time or owner. Default false. */
   readonly allowPermanent?: boolean | undefined
+  /** Accepts that the migration misses the archived records under the prefix. Default false. */
+  readonly allowPartial?: boolean | undefined
   /**
    * Accepts records that a deployed module cannot read. A token that may not list the modules needs this option, because
    * the records cannot be checked. Default false.
@@ -58,6 +61,7 @@ const MIGRATE_OPTIONS: OptionNames<MigrateOptions> = {
   progressKey: true,
   module: true,
   allowPermanent: true,
+  allowPartial: true,
   allowUnreadable: true,
   onUnreadable: true,
   onProgress: true,
@@ -110,11 +114,13 @@ interface Hooks {
 /** Lets a dry run check its writes. */
 interface Inspection {
   readonly inspect?: (change: KeyChange) => void
-  /** Whether to return early, given the number of keys that this run has made permanent. */
-  readonly hasSeenEnough?: (madePermanent: number) => boolean
+  /** Whether to return early. `madePermanent` counts only the keys of this run. */
+  readonly hasSeenEnough?: (madePermanent: number, wasFinished: boolean) => boolean
 }
 
 const ACCEPT = 'To migrate anyway, use migrate --yes, or the option allowUnreadable.'
+const PARTIAL =
+  'Pause archiving until you have also migrated those records in SQL (see docs/archive.md), and use migrate --allow-partial, or the option allowPartial.'
 const UNREADABLE_EXAMPLES_MAX = 10
 const TIMEOUT_MS = 60_000
 const SHOWN_WRITES_MAX = 20
@@ -137,7 +143,8 @@ export function createMigrator(
   return async (prefix, source, options = {}) => {
     checkOptions(options, MIGRATE_OPTIONS)
     const { dryRun = false, allowPermanent, allowUnreadable, onUnreadable, timeoutMs, signal } = options
-    for (const name of ['dryRun', 'allowPermanent', 'allowUnreadable'] as const) checkFlag(options[name], name)
+    for (const name of ['dryRun', 'allowPermanent', 'allowPartial', 'allowUnreadable'] as const)
+      checkFlag(options[name], name)
     checkRange(prefix, {})
     const program = await compileBatch(source, dryRun, options)
     const isGuarded = program.isStored && !allowUnreadable
@@ -149,7 +156,8 @@ export function createMigrator(
       return cancellable({ timeoutMs, signal }, () =>
         withSession({ timeoutMs, signal }, async (session, cluster) => {
           const driver = new BulkDriver(cluster && leaderCallCounter(cluster))
-          const readers = await fetchReaders(modules, { timeoutMs: timeoutMs ?? TIMEOUT_MS, signal })
+          const waiting = { timeoutMs: timeoutMs ?? TIMEOUT_MS, signal }
+          const readers = await fetchReaders(modules, waiting)
           if (readers instanceof DecreeError && isGuarded)
             throw invalid(`the records cannot be checked against the deployed modules: ${readers.message}\n${ACCEPT}`)
           const unreadable: UnreadableWrite[] = []
@@ -161,7 +169,14 @@ export function createMigrator(
           const runAll = () => migrate(session, driver, prefix, program, { ...options, ...hooks, onProgress, inspect })
           const tried = dryRun ? await runAll() : undefined
           if (program.isStored) {
-            const hasSeenEnough = (madePermanent: number) => {
+            const isChecked = !options.allowPartial && !(readers instanceof DecreeError)
+            const found = isChecked ? await readArchives((each) => createRequester(session)(each, waiting)) : undefined
+            const missed = found?.archives.find((archive) => hasRecordsUnder(archive, prefix))
+            const hasSeenEnough = (madePermanent: number, wasFinished: boolean) => {
+              if (missed && !wasFinished)
+                throw new AdminRejection(
+                  `the migration would miss the records in the archive of ${missed.module}.${missed.name}\n${PARTIAL}`,
+                )
               if (madePermanent > 0 && !allowPermanent) throw new AdminRejection(PERMANENT)
               return unreadable.length > 0
             }
@@ -272,7 +287,7 @@ async function migrate(
     const wroteNothing = !dryRun && keys > 0 && (!program.canWrite || state.unwritten === keys)
     const progress = { keys, skipped, madePermanent, ...before, ...(wroteNothing && { wroteNothing }) }
     options.onProgress?.(progress)
-    if (options.hasSeenEnough?.(madePermanent - permanentBefore) || finished)
+    if (options.hasSeenEnough?.(madePermanent - permanentBefore, before.wasFinished) || finished)
       return { ...progress, ...(logs.length > 0 && { logs: logs.map(withOptionalFile) }) }
     const { response } = await step(runLargestBatch)
     state = checkState(await resultOf(response), prefix, at)

@@ -19,6 +19,7 @@ const CHANGED = 'the program has changed since the previous run; keys that were 
 interface MigrateCommandOptions extends SharedOptions {
   readonly progressKey?: string
   readonly allowPermanent?: boolean
+  readonly allowPartial?: boolean
   readonly yes?: boolean
 }
 
@@ -27,7 +28,7 @@ export function addMigrateCommand(define: Define, streams: Streams): void {
     'migrate <prefix> <file>',
     "calls a module's program once for each key that starts with PREFIX; resumes if it was interrupted",
     (given, [text = '', file = '']) => {
-      const { dryRun, progressKey, allowPermanent, yes: allowUnreadable } = given
+      const { dryRun, progressKey, allowPermanent, allowPartial, yes: allowUnreadable } = given
       const prefix = checkArgument(text, 'the prefix')
       const source = readSource(file, given.encoding)
       const module = given.module === undefined ? undefined : readSource(given.module, given.encoding)
@@ -52,6 +53,7 @@ export function addMigrateCommand(define: Define, streams: Streams): void {
           onProgress,
           module,
           allowPermanent,
+          allowPartial,
           allowUnreadable,
           onUnreadable: isAccepted || (streams.stdin.isTTY && !given.json) ? onUnreadable : undefined,
           timeoutMs: explicitTimeoutOf(given),
@@ -69,6 +71,7 @@ export function addMigrateCommand(define: Define, streams: Streams): void {
     .option('--progress-key <key>', 'the key that records the progress (default: migration/MODULE)')
     .option('--module <file>', 'let the migration use the types, keys and indexes of this module (a file or directory)')
     .option('--allow-permanent', "accept writes that remove a key's expiry time or owner")
+    .option('--allow-partial', 'accept that the migration misses archived records')
     .option('--yes', 'accept records that a deployed module cannot read')
 }
 
