@@ -95,6 +95,12 @@ const MUTANTS: readonly { bug: string; mistakes: Mistake[]; mutation: Mutation; 
     mutation: ['DELETE FROM _set_aside WHERE relation = $1 AND', 'DELETE FROM _set_aside WHERE relation <> $1 AND'],
     symptom: 'the schema after an erasure',
   },
+  {
+    bug: 'a restore of PostgreSQL undoes an erasure unnoticed',
+    mistakes: ['erasure undone', 'erasure undone'],
+    mutation: ['const isReverted = (', 'const isReverted = false && ('],
+    symptom: 'a run that should stop',
+  },
 ]
 
 test.each(MUTANTS)(

@@ -30,6 +30,7 @@ export const MISTAKES = [
   'deleted rows',
   'deleted rows during a batch',
   'erasure',
+  'erasure undone',
 ] as const
 
 export type Mistake = (typeof MISTAKES)[number]
@@ -306,18 +307,33 @@ class Operator {
     },
     erasure: async () => {
       if (!this.#hasPendingBatch()) await this.#sync()
-      const payer = this.#random.pick(NAMES)
-      const store = this.#store
-      const live = [...store.world.payments.values()].filter((each) => each.payer === payer && each.move === undefined)
-      await store.write([], live)
-      const erase = ['--erase', store.world.version.name, '--where', `parts ->> 'payer' = '${payer}'`, '--yes']
-      expect((await this.#run('ledger', ...erase)).stdout).toContain('erased')
-      expect(this.#postgres.dump('--schema', 'ledger'), 'the schema after an erasure').not.toMatch(
-        new RegExp(`\\b${payer}\\b`),
-      )
-      const moves = [...this.#moves].flatMap(([id, moves]) => (payerOf(id) === payer ? moves : []))
-      this.#schema = { ...this.#schema, erased: new Set([...this.#schema.erased, ...moves]) }
+      await this.#erase(this.#random.pick(NAMES))
     },
+    'erasure undone': async () => {
+      await this.#sync()
+      const payer = this.#random.pick(NAMES)
+      const dump = this.#dump()
+      if ((await this.#erase(payer)) === 0) return
+      this.#load(dump)
+      await this.#expectRefusal()
+      await this.#erase(payer, '--accept-changes')
+    },
+  }
+
+  /** Returns the number of erased records. */
+  async #erase(payer: string, ...options: string[]): Promise<number> {
+    const store = this.#store
+    const live = [...store.world.payments.values()].filter((each) => each.payer === payer && each.move === undefined)
+    await store.write([], live)
+    const erase = ['--erase', store.world.version.name, '--where', `parts ->> 'payer' = '${payer}'`, '--yes']
+    const { stdout } = await this.#run('ledger', ...erase, ...options)
+    expect(stdout).toContain('erased')
+    expect(this.#postgres.dump('--schema', 'ledger'), 'the schema after an erasure').not.toMatch(
+      new RegExp(`\\b${payer}\\b`),
+    )
+    const moves = [...this.#moves].flatMap(([id, moves]) => (payerOf(id) === payer ? moves : []))
+    this.#schema = { ...this.#schema, erased: new Set([...this.#schema.erased, ...moves]) }
+    return Number.parseInt(stdout, 10)
   }
 
   #newPayment(at: number): Payment {

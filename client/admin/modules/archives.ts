@@ -40,6 +40,8 @@ export interface Progress extends Totals, Partial<KeyLayout> {
   readonly moved: string
   /** The earlier layouts, under which records may have been moved too. */
   readonly earlier?: readonly KeyLayout[]
+  /** The time of the latest erasure or accepted change in SQL. The totals do not show if a restore undoes that. */
+  readonly amendedMs?: number | undefined
 }
 
 export interface ArchiveRecord extends Progress {

@@ -85,7 +85,7 @@ export async function readSides(
     const foreign = others.find(({ records }) => records > 0) ?? others[0]
     // Version 0.9.0 has numbered its batches consecutively.
     const batch = pending ? { to: { batch: pending.from.batch + 1, skipped: [] }, ...pending } : undefined
-    return { relation, progress, foreign, own, isCounted, isInUse, pending: batch }
+    return { relation, progress, foreign, own, isCounted, isInUse, pending: batch, amendedMs: relation.amendedMs }
   })
 }
 

@@ -20,6 +20,8 @@ import { type Batch, type Count, findFaults, judge, NO_TOTALS, newRecords, succe
 
 const LACKS_THEM = ', so this view lacks them (if they have been moved back, run --reload)'
 
+const isLoss = ({ acceptance }: Fault) => acceptance === 'loss'
+
 interface Options {
   readonly rules: readonly Rule[]
   /** By key, the reasons against the rules that this version of the module does not allow. */
@@ -104,7 +106,7 @@ export class Archives {
     await deleteBatch(this.#source.bulkRequest, progress, batch)
   }
 
-  /** Stores the archives' layouts in Decree, where `deploy` and other mirrors find them. Call this just after a commit. */
+  /** Stores the archives' layouts, locations and amendments in Decree, where `deploy` and other mirrors find them. Call this just after a commit. */
   async announce(): Promise<void> {
     const { request } = this.#source
     let hasWritten = false
@@ -116,10 +118,13 @@ export class Archives {
         this.#consent.includes('layout') && !relation.isRetired && lacksLayout(progress, relation.key)
       if (isSuperseded) await writeNewLayouts(request, { ...progress, newLayouts: undefined })
       const isMoved = !progress.database || (this.#options.rules.length > 0 && !this.#isHere(progress))
+      const record = isMoved ? { ...progress, database: this.#database } : { ...progress }
+      const { amendedMs = 0 } = this.#layout.relation(relation.name)
+      // An erasure in a copy of the schema does not concern the original.
+      if (this.#isHere(record) && amendedMs > (progress.amendedMs ?? 0)) record.amendedMs = amendedMs
       const isOutdated =
-        this.#recreated.delete(progress.key) || isMoved || !isDeepStrictEqual(progress.parts, relation.key.parts)
-      if (isOutdated)
-        await writeProgress(request, isMoved ? { ...progress, database: this.#database } : progress, relation.key)
+        this.#recreated.delete(progress.key) || !isDeepStrictEqual({ ...record, parts: relation.key.parts }, progress)
+      if (isOutdated) await writeProgress(request, record, relation.key)
       hasWritten ||= isSuperseded || isOutdated
     }
     this.#consent = []
@@ -221,7 +226,7 @@ export class Archives {
     const advice = adviseOptions(isReplaced ? '--reload' : '--once', acceptances)
     if (acceptances.some((each) => !accepted.includes(each)))
       throw new Refusal(`${texts}; the copy is unchanged. ${advice}`)
-    if (!isReplaced && accepted.includes('loss') && !faults.some(({ acceptance }) => acceptance === 'loss'))
+    if (!isReplaced && accepted.includes('loss') && !faults.some(isLoss))
       throw new Refusal(
         'no archive has a loss to accept, so omit --accept-loss; if a reload has moved rows to _set_aside, import them as in "When the mirror stops" in docs/archive.md',
       )
@@ -248,10 +253,10 @@ export class Archives {
   /** Shows the rows of Decree's state, and makes the totals agree. */
   async #adopt({ sides, count, faults }: Inspection): Promise<void> {
     const { relation, own, progress, pending, isReplaced } = sides
-    const { step, isAhead, isBehind, basis: found } = judge(sides)
+    const { step, isAhead, isBehind, isReverted, basis: found } = judge(sides)
     const table = new ArchiveTable(this.#target, relation)
     const copies = new LastCopies(this.#source.bulkRequest, this.#target, relation)
-    const losses = faults.filter(({ acceptance }) => acceptance === 'loss')
+    const losses = faults.filter(isLoss)
     if (isReplaced || losses.length > 0) await copies.keepViewRows(losses.length > 0)
     // After a fault, nothing that was prepared before it may leave Decree.
     const isDropped = pending !== undefined && step?.type !== 'settle' && (step === undefined || faults.length > 0)
@@ -266,6 +271,8 @@ export class Archives {
     }
     await table.show(basis)
     if (count.changed > 0) await table.acceptChanges()
+    if (count.changed > 0) await this.#markAmended(sides)
+    else if (isReverted) await this.#layout.markAmended(relation.name, progress?.amendedMs ?? 0)
     const arriving = step?.type === 'settle' ? newRecords(step.batch, step.progress.moved) : []
     if (count.changed > 0 && arriving.length > 0)
       await table.addDoubt(`the changes in SQL have missed the batch ${progress?.batch} of ${relation.name}`)
@@ -273,11 +280,13 @@ export class Archives {
     const salvages = losses.length > 0 && isBehind && rule !== undefined
     if (salvages) await copies.archive(`${timeOf(rule)} < ${before}`, basis.batch)
     const saved = salvages ? { ...(await table.count(basis)), outside: count.outside } : count
-    const doubts = isAhead ? losses : findFaults(relation.name, sides, { ...saved, changed: 0 })
-    // The restored copy's rows may be older than a migration.
+    const remaining = findFaults(relation.name, sides, { ...saved, changed: 0 })
+    const doubts = isAhead ? losses : remaining.filter(isLoss)
+    // The restored copy's rows may be older than a migration or an erasure.
     const previous = salvages && this.#layout.previous.get(relation.name)
     const unmigrated = previous ? await new ArchiveTable(this.#target, previous).findLostValues(relation) : []
-    for (const { text } of [...doubts, ...unmigrated]) await table.addDoubt(text)
+    const reverted = salvages ? remaining.filter((fault) => !isLoss(fault)) : []
+    for (const { text } of [...doubts, ...unmigrated, ...reverted]) await table.addDoubt(text)
     if (doubts.length > 0) await table.acceptLoss(basis, saved)
     if (isReplaced || doubts.length > 0) await copies.keepLiveRows(doubts.length > 0, arriving)
     // A restored schema may have the last copies under an earlier declaration, whose rows are about to be removed.
@@ -290,6 +299,10 @@ export class Archives {
     // SQL may have changed the parts of a row, but not its key.
     if (own.records + basis.records + faults.length > 0) await this.#layout.invalidate(relation.name, count.changed > 0)
     this.#counted.add(relation.name)
+  }
+
+  #markAmended({ relation, progress, amendedMs = 0 }: RelationSides): Promise<void> {
+    return this.#layout.markAmended(relation.name, Math.max(this.nowMs, amendedMs + 1, (progress?.amendedMs ?? 0) + 1))
   }
 
   /** Erases the archived rows of a key, view or table for which the SQL `condition` is true. Call this just after a commit. */
@@ -311,6 +324,7 @@ export class Archives {
     // The view keeps a record whose archived row was changed or deleted without the trigger.
     await this.#inspectAll([], false, relation)
     const counts = await new ArchiveTable(this.#target, relation).erase(condition, this.#sidesOf(relation).own)
+    if (counts.erased > 0) await this.#markAmended(this.#sidesOf(relation))
     const { raw, typed } = tablesOf(relation)
     const affected = `SELECT key FROM ${raw} UNION SELECT _key FROM ${typed} WHERE _problem IS NOT NULL`
     await this.#layout.refill(relation, (column) => `${column} IN (${affected})`)

@@ -192,6 +192,11 @@ export class Layout {
     await this.#save()
   }
 
+  async markAmended(name: string, amendedMs: number): Promise<void> {
+    this.relations.set(name, { ...this.relation(name), amendedMs })
+    await this.#save()
+  }
+
   relation(name: string): Relation {
     const relation = this.relations.get(name)
     if (relation === undefined) throw new Error(`the relation ${name} is not in the layout`)

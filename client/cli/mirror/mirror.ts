@@ -230,7 +230,7 @@ async function followVersions(
         const erasure = erase && (await archives.erase(erase.key, erase.where))
         if (erasure?.erased)
           await confirm(`This would erase ${countText(erasure.erased, 'archived record')} for good.`, 'erase them')
-        if (erasure) await copy.commit({ isDurable: true })
+        if (erasure) await copy.commit({ isDurable: true }).then(() => archives.announce())
         return { ...(await readStatus(target)), schema, archived: run.archived, erasure }
       }
     }

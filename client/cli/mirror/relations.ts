@@ -30,6 +30,8 @@ export interface Relation {
   readonly isArchived?: boolean
   /** Whether the layout or SQL has changed the parts, so that an archived record can have another key than it would have now. Absent in format 2. */
   readonly hasOldKeys?: boolean
+  /** The `amendedMs` of Decree's record that the archive's rows have reached. */
+  readonly amendedMs?: number
   /** Whether the key is no longer declared or selected. The view is then empty. */
   readonly isRetired?: boolean
   /** Hashes of the SQL with which the typed table was last filled, and the view was last defined. */

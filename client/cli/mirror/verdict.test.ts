@@ -37,6 +37,8 @@ test.each<[string, Partial<Sides>, string]>([
   ['Decree is behind', { progress: EARLIER }, 'count'],
   ['Decree is ahead', { progress: LATER }, 'count'],
   ['only the checksum differs', { progress: decree({ checksum: 1 }) }, 'count'],
+  ['the schema lacks an erasure', { progress: decree({ amendedMs: 2 }), amendedMs: 1 }, 'count'],
+  ['Decree has no record of an erasure', { progress: decree({ amendedMs: 1 }), amendedMs: 2 }, 'agree'],
   ['Decree has not seen the batch', { pending: PENDING }, 'send'],
   ['Decree has not seen a batch of 0.9.0', { pending: { ...PENDING, from: OWN } }, 'send'],
   ['Decree has deleted the batch', { pending: PENDING, progress: MOVED }, 'settle'],
@@ -65,6 +67,7 @@ const RECREATED = decree(successorOf(OWN, 1_000))
 test.each<[string, Partial<Sides>, Partial<Count>, string]>([
   ['the rows are intact', {}, {}, ''],
   ['a value has changed', {}, { changed: 1 }, 'changes'],
+  ['a restore has undone an erasure', { progress: decree({ amendedMs: 1 }) }, {}, 'changes'],
   ['a row is missing', {}, { records: 9 }, 'loss'],
   ['a row was exchanged', {}, { checksum: 1 }, 'loss'],
   ["another history's row was inserted", {}, { outside: 1 }, 'loss'],

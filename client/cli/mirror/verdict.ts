@@ -1,6 +1,6 @@
 // Decides what the states of Decree and PostgreSQL mean for one archive. The mirror and `--verify` both ask here.
 import type { ArchiveRecord, Progress, Totals } from '../../admin/modules/archives.ts'
-import { countText } from '../../admin/words.ts'
+import { countText, formatIsoSeconds } from '../../admin/words.ts'
 import type { Fault } from './refusal.ts'
 
 /** Records that PostgreSQL has committed, and that Decree may or may not have deleted. */
@@ -25,6 +25,8 @@ export interface Sides {
   /** Whether the rows have been counted, and only the mirror has changed them since. */
   readonly isCounted: boolean
   readonly pending: Batch | undefined
+  /** The time of the latest erasure or change in SQL that the schema knows of. */
+  readonly amendedMs?: number | undefined
   /** Whether the store has another history than the copy. */
   readonly isReplaced?: boolean
 }
@@ -48,6 +50,8 @@ export interface Verdict {
   readonly basis: Basis
   /** Whether Decree may have moved batches that the schema has never had, so that its live rows are their last copies. */
   readonly isBehind: boolean
+  /** Whether a restore of PostgreSQL has undone an erasure or a change in SQL. */
+  readonly isReverted: boolean
   /** Whether the totals agree, and can stand for the rows. Otherwise only `findFaults` can decide. */
   readonly isTrusted: boolean
 }
@@ -55,20 +59,22 @@ export interface Verdict {
 export const NO_TOTALS: Basis = { batch: 0, records: 0, checksum: 0, moved: '' }
 
 export function judge(sides: Sides): Verdict {
-  const { progress, own, pending, isInUse, isCounted, isReplaced = false } = sides
+  const { progress, own, pending, isInUse, isCounted, amendedMs = 0, isReplaced = false } = sides
   const step = stepOf(sides)
   const known = progress ?? NO_TOTALS
   const isUnexplained = pending !== undefined && step === undefined
   const lacksPending = isUnexplained && hasBatch(own, known.batch) && !hasBatch(known, pending.to.batch)
   const isAhead = !isReplaced && (lacksPending || (isInUse && !(progress && hasBatch(progress, own.batch))))
   const basis = isAhead ? { ...own, moved: '' } : step ? { ...step.batch.from, moved: '' } : known
-  const isTrusted = isCounted && !isReplaced && !isAhead && !isUnexplained && hasSameTotals(own, basis)
-  return { step, isAhead, basis, isBehind: isAhead || (!step && !hasBatch(own, basis.batch)), isTrusted }
+  const isBehind = isAhead || (!step && !hasBatch(own, basis.batch))
+  const isReverted = (progress?.amendedMs ?? 0) > amendedMs
+  const isTrusted = isCounted && !isReplaced && !isAhead && !isUnexplained && !isReverted && hasSameTotals(own, basis)
+  return { step, isAhead, basis, isBehind, isReverted, isTrusted }
 }
 
 /** `count` must be that of the verdict's basis. */
 export function findFaults(name: string, sides: Sides, count: Count): readonly Fault[] {
-  const { basis, isAhead, isBehind } = judge(sides)
+  const { basis, isAhead, isBehind, isReverted } = judge(sides)
   const faults: Fault[] = []
   const add = (acceptance: Fault['acceptance'], text: string) =>
     faults.push({ acceptance, text: `the archive of ${name} ${text}` })
@@ -78,6 +84,11 @@ export function findFaults(name: string, sides: Sides, count: Count): readonly F
     add(
       'changes',
       `has ${countText(count.changed, 'row')} that SQL has changed (the view may have the last good values)`,
+    )
+  if (isReverted)
+    add(
+      'changes',
+      `lacks erasures or changes in SQL, the last from ${formatIsoSeconds(sides.progress?.amendedMs ?? 0)} (repeat them)`,
     )
   if (isAhead) add('loss', "may lack records, because Decree's key under archive-progress/ was deleted or restored")
   const to = sides.progress?.database ? ` to ${sides.progress.database.place}` : ''
