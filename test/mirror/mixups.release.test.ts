@@ -324,25 +324,25 @@ test('an erasure in a copy of the schema needs consent', async () => {
 
 test('the mirror stops if a restore of PostgreSQL has undone a migration in SQL', async () => {
   const { postgres, db, mirrors, deploy } = site
-  await deploy('undone', entryOf('undone'))
-  await db.put(key('undone', 1), OLD)
-  await mirrors.once('undone', ...RULE)
-  await db.put(key('undone', 2), OLD)
-  await mirrors.once('undone')
-  const restore = `DROP SCHEMA undone CASCADE; ${postgres.dump('--schema', 'undone')}`
-  const migration = `UPDATE undone._archive_entry SET value = '{"at": 1}'`
+  await deploy('reverted', entryOf('reverted'))
+  await db.put(key('reverted', 1), OLD)
+  await mirrors.once('reverted', ...RULE)
+  await db.put(key('reverted', 2), OLD)
+  await mirrors.once('reverted')
+  const restore = `DROP SCHEMA reverted CASCADE; ${postgres.dump('--schema', 'reverted')}`
+  const migration = `UPDATE reverted._archive_entry SET value = '{"at": 1}'`
   postgres.query(migration)
-  await mirrors.once('undone', '--accept-changes')
+  await mirrors.once('reverted', '--accept-changes')
   postgres.query(restore)
-  expect(await mirrors.once('undone')).toMatchObject(failure('lacks erasures or changes in SQL'))
-  expect((await mirrors.once('undone', '--verify')).stdout).toContain('lacks erasures or changes in SQL')
+  expect(await mirrors.once('reverted')).toMatchObject(failure('lacks erasures or changes in SQL'))
+  expect((await mirrors.once('reverted', '--verify')).stdout).toContain('lacks erasures or changes in SQL')
   postgres.query(migration)
-  expect(await mirrors.once('undone', '--accept-changes')).toMatchObject({ status: 0 })
-  expect(await mirrors.once('undone', ...RULE)).toMatchObject({ status: 0 })
+  expect(await mirrors.once('reverted', '--accept-changes')).toMatchObject({ status: 0 })
+  expect(await mirrors.once('reverted', ...RULE)).toMatchObject({ status: 0 })
   // The second record returns from the dump's live rows, which no migration in SQL has reached.
   postgres.query(restore + migration)
-  expect(await mirrors.once('undone', ...RULE, '--accept-changes', '--accept-loss')).toMatchObject({ status: 5 })
-  expect(postgres.query('SELECT count(*) FROM undone.entry')).toBe('2')
+  expect(await mirrors.once('reverted', ...RULE, '--accept-changes', '--accept-loss')).toMatchObject({ status: 5 })
+  expect(postgres.query('SELECT count(*) FROM reverted.entry')).toBe('2')
 })
 
 test.each(['archive-progress/rewound/', 'a'])("an exact restore of %s keeps an archive's totals", async (prefix) => {

@@ -5,6 +5,7 @@ import { expect, test } from 'vitest'
 import { administer } from '../../client/admin.ts'
 import { key } from '../../client/index.ts'
 import { CLIENT, runCommand } from '../support/commands.ts'
+import { connectSql } from './mirrors.ts'
 import { shareSite } from './site.ts'
 
 const site = shareSite()
@@ -48,6 +49,63 @@ test("an archive does not begin before a variant's renamed field is migrated", a
     expect(await mirrors.once('varied')).toMatchObject({ status: 0 })
   }
   expect(await mirrors.once('varied', ...RULE)).toMatchObject(failure('would hide or change values of fee'))
+})
+
+test.each([
+  { module: 'top', type: 'NAME: int?', value: { fee: 1 } },
+  { module: 'inside', type: 'costs: {NAME: int?}', value: { costs: { fee: 1 } } },
+  { module: 'listed', type: 'costs: [{NAME: int?}]', value: { costs: [{}, { fee: 1 }] } },
+  { module: 'mapped', type: 'costs: {[string]: {NAME: int?}}', value: { costs: { ann: { fee: 1 } } } },
+])(
+  'a rename that the schema has not followed stops the next version once: $module',
+  async ({ module, type, value }) => {
+    const { postgres, db, mirrors } = site
+    await deployFields(module, '')
+    await mirrors.once(module, ...RULE)
+    await deployFields(module, type.replace('NAME', 'fee'))
+    await db.put(key(module, 1), { ...OLD, ...value })
+    const path = join(mirrors.directory, `${module}.decree`)
+    writeFileSync(path, `module ${module}; key entry("${module}", id: int): {at: int};`)
+    expect((await mirrors.once(path, ...RULE)).stdout).toContain('1 record archived')
+    await deployFields(module, type.replace('NAME', 'charge'))
+    expect(await mirrors.once(module)).toMatchObject(failure('values of fee in the archived key'))
+    expect(await mirrors.once(module, '--accept-changes')).toMatchObject({ status: 0 })
+    await deployFields(module, `memo: string?, ${type.replace('NAME', 'charge')}`)
+    expect(await mirrors.once(module), 'a later version').toMatchObject({ status: 0 })
+    // Version 0.9.0 has not checked the rows.
+    postgres.query(`UPDATE ${module}._decree_mirror SET relations = relations::jsonb #- '{0,hidden}'`)
+    expect(await mirrors.once(module), 'the upgrade').toMatchObject(failure('values of fee in the archived key'))
+  },
+)
+
+test('a rename stops the mirror while a change of the type still waits for a query', async () => {
+  const { postgres, db, mirrors } = site
+  await deployFields('queued', 'fee: int?')
+  await db.put(key('queued', 1), { ...OLD, fee: 1 })
+  await mirrors.once('queued', ...RULE)
+  await using reader = await connectSql(postgres)
+  await reader.query('BEGIN; TABLE queued.entry')
+  await deployFields('queued', 'fee: float?')
+  mirrors.start('mirror', 'queued')
+  await mirrors.shows('SELECT complete FROM queued._status', 'f')
+  await mirrors.kill('mirror')
+  await reader.query('COMMIT')
+  await mirrors.shows(`SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'`, '0')
+  await deployFields('queued', 'charge: float?')
+  expect(await mirrors.once('queued')).toMatchObject(failure('values of fee in the archived key'))
+})
+
+test.each([
+  { module: 'old_name', file: 'key transfer("old_name", id: int): {costs: {fee: int?}};' },
+  { module: 'old_inside', file: 'key entry("old_inside", id: int): {costs: {}};' },
+  { module: 'old_any', file: 'key entry("old_any", id: int): {costs: any};' },
+])('an outdated file does not take a view back to its version: $module', async ({ module, file }) => {
+  const { mirrors, deploy } = site
+  const path = join(mirrors.directory, `${module}.decree`)
+  writeFileSync(path, `module ${module}; ${file}`)
+  await deploy(module, `key entry("${module}", id: int): {costs: {fee: int?}};`)
+  for (const source of [path, path, module]) expect(await mirrors.once(source)).toMatchObject({ status: 0 })
+  expect(await mirrors.once(path)).toMatchObject(failure('it may be outdated'))
 })
 
 test('a migration that would miss archived records changes nothing until the user accepts that', async () => {

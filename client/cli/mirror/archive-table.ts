@@ -1,7 +1,6 @@
 import type { ArchiveRecord, Totals } from '../../admin/modules/archives.ts'
 import { describeReordering, isReordering } from './inherit.ts'
-import type { Fault } from './refusal.ts'
-import { type Column, isField, literal, narrowedParts, type Relation } from './relations.ts'
+import { literal, type Relation } from './relations.ts'
 import { CURRENT_HASH, rowHash, tablesOf, valueWithDefaults } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 import { type Basis, type Batch, type Count, numberAfter } from './verdict.ts'
@@ -164,56 +163,6 @@ export class ArchiveTable {
   /** The view is not `complete` until the user has removed the doubt. */
   addDoubt(text: string): Promise<void> {
     return this.#update(`doubt = concat_ws('; ', doubt, $1::text)`, [text])
-  }
-
-  /** Whether an archived, hidden or moving row meets an SQL condition. `withLive` includes the live records. */
-  async #hasRow(condition: string, withLive = false): Promise<boolean> {
-    const { raw, archive } = this.#tables
-    const queries = [
-      `SELECT parts, value FROM _set_aside WHERE relation = ${this.#name} AND batch > 0`,
-      `SELECT (r ->> 'row')::jsonb -> 1, (r ->> 'row')::jsonb -> 2
-        FROM _moving, json_array_elements(batch::json -> 'records') r WHERE relation = ${this.#name}`,
-    ]
-    for (const table of withLive ? [archive, raw] : [archive])
-      if (await this.#target.has(table)) queries.unshift(`SELECT parts, value FROM ${table}`)
-    return (await this.#run(`SELECT FROM (${queries.join(' UNION ALL ')}) rows WHERE ${condition} LIMIT 1`)).length > 0
-  }
-
-  /** Whether the new `columns` would hide or change a value of a field. A removal may be half of a rename. */
-  async #losesField(old: Column, columns: readonly Column[]): Promise<boolean> {
-    const { isRetired, isArchived, columns: oldColumns } = this.#relation
-    const heir = columns.find(({ origin, isDeclared }) => isDeclared && origin === old.origin)
-    const stored = old.json === 'value' ? 'value' : `value -> ${literal(old.origin?.slice('field '.length) ?? '')}`
-    // A plain copy does not stop if a nested field, or that of a variant, is renamed.
-    const before = isArchived ? (old.filtered ?? old.json) : stored
-    const after = heir?.filtered ?? heir?.json ?? 'NULL::jsonb'
-    if (after === before || !(heir || old.isDeclared || isRetired || !isArchived)) return false
-    // The copy may be too old to have the records that use a renamed field.
-    const isNew = ({ origin }: Column) => !oldColumns.some((each) => each.origin === origin)
-    if (old.isDeclared && !heir && columns.filter(isField).some(isNew)) return true
-    const shown = `jsonb_strip_nulls(${before})`
-    // A live record could be archived before the migration of a renamed field reaches it.
-    if (await this.#hasRow(`_jsonb(${before}) IS NOT NULL AND (${shown} <@ (${after})) IS NOT TRUE`, true)) return true
-    // Showing the new value in the old way finds the changed defaults.
-    const newValue = valueWithDefaults({ ...this.#relation, columns, isRetired: false })
-    return this.#hasRow(`${shown} IS DISTINCT FROM (SELECT ${shown} FROM (SELECT ${newValue} AS value) changed)`)
-  }
-
-  /** Finds the archived values that a new version would hide or change. */
-  async findLostValues({ columns, key }: Pick<Relation, 'columns' | 'key'>): Promise<readonly Fault[]> {
-    const { name } = this.#relation
-    const lost: string[] = []
-    for (const old of this.#relation.columns.filter(isField))
-      if (await this.#losesField(old, columns)) lost.push(old.name)
-    for (const part of narrowedParts(this.#relation.key, key)) if (await this.#hasRow(part.isLost)) lost.push(part.name)
-    if (lost.length === 0) return []
-    const values = `values of ${lost.join(', ')} in the archived key ${name}`
-    // Only an accepted run can finish a pending batch, and SQL cannot migrate the archive before that.
-    const isPending = (await this.#run(`SELECT FROM _moving WHERE relation = ${this.#name}`)).length > 0
-    if (isPending) await this.addDoubt(`${values} may need a migration in SQL`)
-    const when = isPending ? 'after accepting this, because a batch is unfinished' : 'before accepting this'
-    const advice = `after a rename or a change of a default, migrate the records in Decree, and then store the values in SQL ${when}`
-    return [{ acceptance: 'changes', text: `this version would hide or change ${values} (${advice})` }]
   }
 
   /** Gives the parts of all rows the `names` that the view has shown them under. The rows must have been counted. */

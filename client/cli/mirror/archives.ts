@@ -11,6 +11,7 @@ import { ArchiveTable, type DueRecord, type Erasure } from './archive-table.ts'
 import type { History } from './history.ts'
 import { LastCopies } from './last-copies.ts'
 import type { Layout } from './layout.ts'
+import { findLostValues } from './lost-values.ts'
 import { type Acceptance, adviseOptions, type Fault, Refusal } from './refusal.ts'
 import type { Relation } from './relations.ts'
 import type { Source } from './source.ts'
@@ -284,7 +285,7 @@ export class Archives {
     const doubts = isAhead ? losses : remaining.filter(isLoss)
     // The restored copy's rows may be older than a migration or an erasure.
     const previous = salvages && this.#layout.previous.get(relation.name)
-    const unmigrated = previous ? await new ArchiveTable(this.#target, previous).findLostValues(relation) : []
+    const unmigrated = previous ? (await findLostValues(this.#target, previous, relation)).faults : []
     const reverted = salvages ? remaining.filter((fault) => !isLoss(fault)) : []
     for (const { text } of [...doubts, ...unmigrated, ...reverted]) await table.addDoubt(text)
     if (doubts.length > 0) await table.acceptLoss(basis, saved)

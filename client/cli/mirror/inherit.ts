@@ -1,7 +1,7 @@
 // Carries over what the schemas of earlier releases contain.
 import { parseExactKey } from '../../../lang/key-parts.ts'
 import { canBuild } from '../../../lang/module/stored-records.ts'
-import { type Column, declarationOf, identifier, isField, literal, type Relation } from './relations.ts'
+import { declarationOf, identifier, literal, type Relation } from './relations.ts'
 import { granteesOf } from './schema.ts'
 import { columnName, tablesOf } from './statements.ts'
 import type { Target } from './target.ts'
@@ -38,10 +38,7 @@ function asPrinted(json: string): string {
   return name === undefined ? json : `(${column} -> ${name.replaceAll('\\\\', '\\')}::text)`
 }
 
-/**
- * Version 0.9.0 has let an archive follow its declaration's name to any layout, even to that of another key. It has also
- * kept showing removed fields, so they count as declared until the user has accepted their removal.
- */
+/** Version 0.9.0 has let an archive follow its declaration's name to any layout, even to that of another key. */
 export async function inheritArchive(target: Target, relation: Relation): Promise<Relation> {
   const samples = ['batch', 'key', 'key DESC'].map(
     (order) => `(SELECT key FROM ${tablesOf(relation).archive} ORDER BY ${order} LIMIT 1)`,
@@ -50,8 +47,7 @@ export async function inheritArchive(target: Target, relation: Relation): Promis
   const hasOldKeys = rows.some(({ key }) => !canBuild(declarationOf(relation), parseExactKey(key) ?? []))
   const doubt = `the layout of ${relation.name} was changed under version 0.9.0, so its archive may have records of another key`
   if (hasOldKeys) await target.query('UPDATE _archives SET doubt = $2 WHERE relation = $1', [relation.name, doubt])
-  const columns = relation.columns.map((each): Column => (isField(each) ? { ...each, isDeclared: true } : each))
-  return { ...relation, columns, hasOldKeys }
+  return { ...relation, hasOldKeys }
 }
 
 /**

@@ -1,9 +1,10 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import { type ArchiveRecord, covers, hasSameLayout } from '../../admin/modules/archives.ts'
 import { DecreeError } from '../../errors.ts'
 import { claimArchives, isOwnedBy } from './archive-sides.ts'
-import { ArchiveTable } from './archive-table.ts'
 import { describeReordering, inheritArchive, inheritFromRaw, inheritPartNames, isReordering } from './inherit.ts'
+import { findLostValues } from './lost-values.ts'
 import { type Fault, Refusal } from './refusal.ts'
 import {
   claimName,
@@ -14,7 +15,7 @@ import {
   identifier,
   literal,
   matchRelations,
-  narrowedParts,
+  narrowsParts,
   type Relation,
   storedKeyOf,
   undeclared,
@@ -220,17 +221,26 @@ export class Layout {
     const { name } = relation
     this.names.set(declared.name, name)
     const columns = columnsOf(declared, old?.columns ?? [])
-    if (old && relation.isArchived)
-      this.changes.push(...(await new ArchiveTable(this.#target, old).findLostValues({ columns, key: relation.key })))
+    const isChecked = old?.hidden && isDeepStrictEqual(old.columns, columns) && hasSameKeys(old.key, declared)
+    const { faults = [], hidden = old?.hidden ?? [] } =
+      old && relation.isArchived && !isChecked ? await findLostValues(this.#target, old, { ...relation, columns }) : {}
+    this.changes.push(...faults)
     for (const [at, column] of columns.entries()) {
       const before = old?.columns[at]
       if (!before?.isDeclared || column.isDeclared) continue
       const change = before.name === column.name ? 'is no longer declared' : `has a new type, and is now ${column.name}`
       this.#log(`${name}.${before.name} ${change}; it becomes NULL, and _problems lists the views that still read it`)
     }
-    const hasOtherKeys = old && (!hasSameLayout(old.key, declared) || narrowedParts(old.key, declared).length > 0)
+    const hasOtherKeys = old && (!hasSameLayout(old.key, declared) || narrowsParts(old.key, declared))
     const hasOldKeys = old?.hasOldKeys === true || (relation.isArchived === true && hasOtherKeys === true)
-    const wanted = { ...old, ...relation, isRetired: false, columns, hasOldKeys }
+    const wanted = {
+      ...old,
+      ...relation,
+      isRetired: false,
+      columns,
+      hasOldKeys,
+      ...(relation.isArchived && { hidden }),
+    }
     this.keys.push(declarationOf(wanted, declared.value))
     if (!old || old.isRetired || !hasSameKeys(old.key, declared) || !this.#has('raw', old))
       this.unloaded.push(declarationOf(wanted))

@@ -207,7 +207,7 @@ async function followVersions(
     for (const problem of problems.values()) reporter.log(`archiving is suspended, because ${problem}`)
     const archived = rules.map(({ key }) => key)
     const layout = await Layout.open(target, module.keys, archived, (await source.readArchives()).archives, log)
-    layout.changes.push(...findOmissions(layout.previous.values(), module.keys, deployed))
+    layout.changes.push(...findOmissions([...layout.previous.values()], module.keys, deployed))
     if (history.isReplaced) await history.noteRows(layout)
     const copy = await Copy.open(target, layout, run.usesSavepoints)
     const options = { rules, problems, accepted: run.isStarting ? accepted : [], log }

@@ -5,26 +5,30 @@ import { required } from '../../../lang/module/conform.ts'
 import { fieldNamed, pairVariants } from '../../../lang/module/variants.ts'
 import { hasSameLayout } from '../../admin/modules/archives.ts'
 import type { Fault } from './refusal.ts'
-import { columnsOf, narrowedParts, type Relation } from './relations.ts'
+import { type Column, columnsOf, matchRelations, narrowsParts, type Relation } from './relations.ts'
 
 /** Whether one of the `deployed` keys has the layout of `key`, and all its fields with the same defaults. */
 export function isDeployed(key: DeclaredKey, deployed: readonly DeclaredKey[]): boolean {
-  const hasKeys = (each: DeclaredKey) => hasSameLayout(each, key) && narrowedParts(each, key).length === 0
+  const hasKeys = (each: DeclaredKey) => hasSameLayout(each, key) && !narrowsParts(each, key)
   return deployed.some((each) => hasKeys(each) && hasFields(key.value, each.value))
 }
 
-/** Finds the views whose columns the file's `keys` would empty, although they are deployed. */
+/** Finds the views that the file's `keys` would change, but not to the deployed version. */
 export function findOmissions(
-  stored: Iterable<Relation>,
+  stored: readonly Relation[],
   keys: readonly DeclaredKey[],
   deployed: readonly DeclaredKey[],
 ): readonly Fault[] {
-  return [...stored].flatMap(({ name, key, columns }) => {
-    const originsIn = (all: readonly DeclaredKey[]) =>
-      new Set(all.flatMap((each) => (hasSameLayout(each, key) ? columnsOf(each, []) : [])).map(({ origin }) => origin))
-    const wanted = originsIn(deployed)
-    if (wanted.size > 0) for (const origin of originsIn(keys)) wanted.delete(origin)
-    if (!columns.some(({ isDeclared, origin }) => isDeclared && wanted.has(origin))) return []
+  const heirs = new Map(Array.from(matchRelations(stored, keys), ([key, relation]) => [relation, key]))
+  const sqlOf = (columns: readonly Column[]) =>
+    new Map(columns.map(({ origin, type, json, filtered }) => [origin, `${type} ${filtered ?? json}`]))
+  return [...matchRelations(stored, deployed)].flatMap(([twin, relation]) => {
+    const { name, columns } = relation
+    const heir = heirs.get(relation)
+    const wanted = sqlOf(columnsOf(twin, []))
+    const next = sqlOf(heir ? columnsOf(heir, []) : [])
+    const shown = [...sqlOf(columns.filter(({ isDeclared }) => isDeclared))].filter(([origin]) => wanted.has(origin))
+    if (shown.every(([origin, sql]) => [sql, wanted.get(origin)].includes(next.get(origin)))) return []
     return {
       acceptance: 'changes',
       text: `the module's file lacks values of ${name} that are still deployed (it may be outdated)`,

@@ -30,6 +30,8 @@ export interface Relation {
   readonly isArchived?: boolean
   /** Whether the layout or SQL has changed the parts, so that an archived record can have another key than it would have now. Absent in format 2. */
   readonly hasOldKeys?: boolean
+  /** The undeclared fields and values of parts that the user has accepted in the archive. Absent until the rows have been checked. */
+  readonly hidden?: readonly string[]
   /** The `amendedMs` of Decree's record that the archive's rows have reached. */
   readonly amendedMs?: number
   /** Whether the key is no longer declared or selected. The view is then empty. */
@@ -141,16 +143,13 @@ export function hasSameKeys(a: StoredKey, b: StoredKey): boolean {
   return JSON.stringify(partsOf(a)) === JSON.stringify(partsOf(b))
 }
 
-/** Returns the parts whose unions in `next` lack some earlier values, each with an SQL condition for the rows that have one. */
-export function narrowedParts(old: KeyLayout, next: KeyLayout) {
+/** Whether a part's union in `next` lacks a value that the part could have in `old`. */
+export function narrowsParts(old: KeyLayout, next: KeyLayout): boolean {
   const [before = [], after = []] = [old, next].map(({ parts }) => parts.filter((part) => typeof part !== 'string'))
-  return after.flatMap(({ name, type }) => {
+  return after.some(({ name, type }) => {
     const earlier = before.find((part) => part.name === name)?.type
-    if (type.kind !== 'union' || earlier === undefined) return []
-    const value = `parts ->> ${literal(name)}`
-    if (earlier.kind !== 'union') return { name, isLost: `${value} NOT IN (${type.values.map(literal)})` }
-    const removed = earlier.values.filter((each) => !type.values.includes(each))
-    return removed.length > 0 ? { name, isLost: `${value} IN (${removed.map(literal)})` } : []
+    if (type.kind !== 'union' || earlier === undefined) return false
+    return earlier.kind !== 'union' || earlier.values.some((each) => !type.values.includes(each))
   })
 }
 
