@@ -131,6 +131,34 @@ test('a migration that would miss archived records changes nothing until the use
   expect(await db.get(key('scaled', 2))).toMatchObject({ fee: 200 })
 })
 
+test("an accepted loss saves the view's values, even if the key's value was once not a record", async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('shaped', 'key entry("shaped", id: int): any;')
+  await mirrors.once('shaped')
+  await deployFields('shaped', '')
+  await db.put(key('shaped', 1), OLD)
+  await mirrors.once('shaped', ...RULE, '--accept-changes')
+  postgres.query('DELETE FROM shaped._archive_entry')
+  await mirrors.once('shaped', '--accept-loss')
+  expect(JSON.parse(postgres.query('SELECT value FROM shaped._set_aside'))).toEqual(OLD)
+})
+
+test('removing a module does not let its next version drop an archived layout', async () => {
+  const { db, mirrors } = site
+  const { modules } = administer(mirrors.addresses)
+  const deployKey = (declaration: string, allowLayoutChange = false) =>
+    modules.deploy(`module removed; key ${declaration}: {at: int}; export program nothing() {}`, { allowLayoutChange })
+  await deployKey('entry("removed", id: int)')
+  await db.put(key('removed', 1), OLD)
+  await mirrors.once('removed', ...RULE)
+  await modules.remove('removed')
+  await deployKey('entry("removed", id: int)')
+  await modules.remove('removed')
+  await expect(deployKey('transfer("removed2", id: int)')).rejects.toThrow('no key has the layout')
+  await deployKey('transfer("removed2", id: int)', true)
+  expect(await mirrors.once('removed', '--schema', 'removed_second')).toMatchObject({ status: 5 })
+})
+
 test('a record is reported if SQL has given an archived row the same parts', async () => {
   const { postgres, db, mirrors } = site
   await deployFields('rekeyed', 'cents: int?')

@@ -123,5 +123,7 @@ test('a schema of 0.9.0 that awaits a reload does not know its store, so it need
   await loadArchive()
   postgres.query(`UPDATE old._status SET position = '0'`)
   expect((await mirrors.once('old')).stderr).toContain('run the mirror with --reload')
+  expect((await mirrors.once('old', '--reload')).stderr).toContain('add --yes')
+  expect((await mirrors.once('old')).stderr, 'after a declined reload').toContain('run the mirror with --reload')
   expect((await mirrors.once('old', '--reload', '--yes')).stdout).toContain('old is current')
 })

@@ -158,7 +158,10 @@ export function findArchiveChanges(
     // The mirror may not have adopted an earlier deployment's layout yet.
     const isOwn = archive.module === module
     const known = [...((isOwn && archive.newLayouts) || []), { parts }]
-    const old = previous.keys.find((key) => known.some((layout) => hasSameLayout(key, layout)))
+    const declared = previous.keys.find((key) => known.some((layout) => hasSameLayout(key, layout)))
+    // The archive outlasts a removal of its module.
+    const wasRemoved = isOwn && previous.keys.length === 0 && next.keys.length > 0 && archive.newLayouts?.length !== 0
+    const old = wasRemoved ? { name: archive.name, parts } : declared
     const isGone = old !== undefined && !next.keys.some((key) => hasSameLayout(key, old))
     const related = next.keys.filter(
       (key) => known.some((layout) => canBeSameKey(key, layout)) || (isGone && key.name === old.name),
@@ -174,10 +177,10 @@ export function findArchiveChanges(
     if (changed.length > 0 || (isOwn && !isAmbiguous && (isGone || hasReturned)))
       affected.push({ ...archive, newLayouts: (changed.length > 0 ? changed : related).map(layoutOf) })
     indexes.push(...describePartialIndexes({ parts }, added.map(namedDefinition)))
-    if (old === undefined || archive.records === 0) continue
+    if (declared === undefined || archive.records === 0) continue
     for (const { value } of related) {
-      const lost = findChangedDefault(old.value, value)
-      const gained = findChangedDefault(value, old.value)
+      const lost = findChangedDefault(declared.value, value)
+      const gained = findChangedDefault(value, declared.value)
       if (lost) defaults.push(`records in ${subject} may rely on ${lost.before} for the value${lost.path}`)
       else if (gained)
         defaults.push(`records in ${subject} may lack the value${gained.path}, and would get ${gained.before}`)

@@ -30,7 +30,7 @@ export class LastCopies {
   async keepViewRows(isInDoubt: boolean): Promise<void> {
     const { columns } = this.#relation
     const whole = columns.findLast(({ json, origin }) => origin && json === 'value')
-    const value = whole ? asJson(whole) : objectOf(columns, 'field ', asJson)
+    const value = `coalesce(${whole ? asJson(whole) : 'NULL'}, ${objectOf(columns, 'field ', asJson)})`
     const rows = surplusRows({ ...this.#relation, isRetired: false }, () => 'true')
     await this.#setAside(isInDoubt, `SELECT _key, ${objectOf(columns, 'part ', asJson)}, ${value} ${rows}`)
   }

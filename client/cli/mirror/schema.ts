@@ -63,6 +63,8 @@ export async function prepareSchema(target: Target, module: string, format: numb
   const upgrades = [...(format < 2 ? toFormat2(target.schema) : []), ...(format < 3 ? TO_FORMAT_3 : [])]
   if (upgrades.length > 0 && !(await target.alter(upgrades)))
     throw new DecreeError('unreachable', `${target.subject} needs an upgrade, but a query is using it`)
+  // An older schema that awaits a reload has an unknown history, whereas a new one has none.
+  if (format === 0) await target.query(`UPDATE _status SET history = '0'`)
   // Default privileges may have opened the new tables.
   if (format < 2) for (const table of PRIVATE_TABLES) await restrict(target, table)
   // A commit that was interrupted while it waited for a standby is visible, but a failover can still lose it.
@@ -111,7 +113,7 @@ function toFormat2(schema: string): readonly string[] {
 }
 
 const TO_FORMAT_3 = [
-  'ALTER TABLE _status ADD history text; UPDATE _status SET history = position',
+  `ALTER TABLE _status ADD history text; UPDATE _status SET history = nullif(position, '0')`,
   'ALTER TABLE _decree_mirror ADD keys text[], ADD servers text[]; UPDATE _decree_mirror SET format = 3',
   `ALTER TABLE _archives ADD doubt text, ADD moved bigint NOT NULL DEFAULT 0, ADD skipped jsonb NOT NULL DEFAULT '[]',
     ADD next bigint NOT NULL DEFAULT 0, ADD counted oid;
