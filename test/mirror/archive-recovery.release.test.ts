@@ -470,13 +470,13 @@ test("a value that an archived part's union loses needs consent, because it may 
   await db.put(key('kinds', 'in', 1), { at: 1_700_000_000_000 })
   await mirrors.once('kinds', ...RULE)
   await deployKinds('"out" | "unused"')
-  expect(await mirrors.once('kinds')).toMatchObject(failure('values of kind in'))
+  expect(await mirrors.once('kinds')).toMatchObject(failure('values of kind = "in"'))
   for (const kinds of ['"in" | "out" | "unused"', '"in" | "out"']) {
     await deployKinds(kinds)
     expect(await mirrors.once('kinds')).toMatchObject({ status: 0 })
   }
   await deployKinds('"credit" | "out"')
-  expect(await mirrors.once('kinds')).toMatchObject(failure('values of kind in'))
+  expect(await mirrors.once('kinds')).toMatchObject(failure('values of kind = "in"'))
   postgres.query(`UPDATE kinds._archive_entry SET parts = parts || '{"kind": "credit"}'`)
   expect(await mirrors.once('kinds', '--accept-changes')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT kind FROM kinds.entry')).toBe('credit')

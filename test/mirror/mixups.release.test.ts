@@ -317,7 +317,10 @@ test('an erasure in a copy of the schema needs consent', async () => {
   mirrors.url = postgres.url('misled')
   const erase = ['--erase', 'entry', '--where', 'true', '--yes']
   expect(await mirrors.once('misled', ...erase)).toMatchObject(failure('to erase here, add --accept-database'))
-  expect((await mirrors.once('misled', ...erase, '--accept-database')).stdout).toContain('1 archived record erased')
+  expect(await mirrors.once('misled', ...erase, '--accept-database')).toMatchObject({
+    status: 5,
+    stdout: expect.stringMatching(/^1 archived record erased.*\n.*\/postgres may still have the records/),
+  })
   mirrors.url = postgres.url()
   expect(await mirrors.once('misled', ...RULE), 'the original').toMatchObject({ status: 0 })
 })

@@ -98,7 +98,6 @@ test('a rename stops the mirror while a change of the type still waits for a que
 test.each([
   { module: 'old_name', file: 'key transfer("old_name", id: int): {costs: {fee: int?}};' },
   { module: 'old_inside', file: 'key entry("old_inside", id: int): {costs: {}};' },
-  { module: 'old_any', file: 'key entry("old_any", id: int): {costs: any};' },
 ])('an outdated file does not take a view back to its version: $module', async ({ module, file }) => {
   const { mirrors, deploy } = site
   const path = join(mirrors.directory, `${module}.decree`)
@@ -106,6 +105,50 @@ test.each([
   await deploy(module, `key entry("${module}", id: int): {costs: {fee: int?}};`)
   for (const source of [path, path, module]) expect(await mirrors.once(source)).toMatchObject({ status: 0 })
   expect(await mirrors.once(path)).toMatchObject(failure('it may be outdated'))
+})
+
+test.each([
+  ['any', '{country: string}'],
+  ['{[string]: string}', '{country: string}'],
+  ['[any]', '[{country: string}]'],
+  ['{fee: int = 30}', '{[string]: int}'],
+])('a file with the type %s does not stand in for the deployed %s', async (own, deployed) => {
+  const path = join(site.mirrors.directory, 'loose.decree')
+  writeFileSync(path, `module loose; key entry("loose", id: int): {at: int, payer: ${own}};`)
+  await deployFields('loose', `payer: ${deployed}`)
+  expect(await site.mirrors.once(path)).toMatchObject(failure("deploy or update the module's file"))
+})
+
+test('a column that SQL has dropped comes back with its values, if it is still declared', async () => {
+  const { postgres, db, mirrors } = site
+  await deployFields('trimmed', 'fee: int?')
+  await mirrors.once('trimmed')
+  await deployFields('trimmed', '')
+  await db.put(key('trimmed', 1), OLD)
+  await mirrors.once('trimmed', ...RULE)
+  postgres.query('ALTER TABLE trimmed._typed_entry DROP fee CASCADE, DROP at CASCADE')
+  expect(await mirrors.once('trimmed')).toMatchObject({ status: 0 })
+  expect(postgres.query('TABLE trimmed.entry')).toBe(`1|${OLD.at}`)
+})
+
+test('a migration stops at an archived key outside its prefix, and reports an archive that has begun meanwhile', async () => {
+  const { db, mirrors } = site
+  const admin = administer(mirrors.addresses)
+  const migration = (name: string, id: number) =>
+    `module ${name}; export program upgrade(name: string, old: any) { put key("child", ${id}) {at: now()}; }`
+  await deployFields('child', '')
+  await db.run('put "parent/1" 1; put key("child", 1) {at: now()};')
+  await mirrors.once('child', ...RULE)
+  await expect(admin.migrate('parent/', migration('changing', 1))).rejects.toThrow('the archive of child.entry')
+  expect(await admin.migrate('parent/', migration('adding', 2))).toMatchObject({ keys: 1 })
+  const progress = await db.get('archive-progress/child/entry')
+  await db.delete('archive-progress/child/entry')
+  const begin = `module racing; export program upgrade(name: string, old: any) {
+    put "archive-progress/child/entry" ${JSON.stringify(progress)}; }`
+  await expect(admin.migrate('child/', begin)).rejects.toMatchObject({
+    message: expect.stringContaining('the archive of child.entry'),
+    partial: { changed: 2 },
+  })
 })
 
 test('a migration that would miss archived records changes nothing until the user accepts that', async () => {
@@ -151,12 +194,14 @@ test('removing a module does not let its next version drop an archived layout', 
   await deployKey('entry("removed", id: int)')
   await db.put(key('removed', 1), OLD)
   await mirrors.once('removed', ...RULE)
+  await mirrors.once('removed', '--schema', 'removed_first')
   await modules.remove('removed')
   await deployKey('entry("removed", id: int)')
   await modules.remove('removed')
   await expect(deployKey('transfer("removed2", id: int)')).rejects.toThrow('no key has the layout')
   await deployKey('transfer("removed2", id: int)', true)
-  expect(await mirrors.once('removed', '--schema', 'removed_second')).toMatchObject({ status: 5 })
+  for (const schema of ['removed_first', 'removed_second'])
+    expect(await mirrors.once('removed', '--schema', schema), schema).toMatchObject({ status: 5 })
 })
 
 test('a record is reported if SQL has given an archived row the same parts', async () => {

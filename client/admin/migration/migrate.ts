@@ -16,7 +16,7 @@ import { decodeValue, type Value } from '../../value.ts'
 import { BulkDriver, leaderCallCounter, type WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
 import { AdminRejection } from '../leader-client.ts'
-import { hasRecordsUnder, readArchives } from '../modules/archives.ts'
+import { readArchives } from '../modules/archives.ts'
 import type { AdminModules } from '../modules/modules.ts'
 import { type ReportOnExit, trackChange } from '../partial-change.ts'
 import {
@@ -27,6 +27,7 @@ import {
   PERMANENT,
   PROGRESS_PREFIX,
 } from './batch-program.ts'
+import { rejectArchivedKey, rejectArchivedPrefix } from './missed-archives.ts'
 import { describeUnreadableWrites, fetchReaders, findUnreadable, type UnreadableWrite } from './readability.ts'
 
 /** Options of `migrate`. `timeoutMs` (default 60,000) applies to each transaction. */
@@ -39,7 +40,7 @@ export interface MigrateOptions extends CallOptions {
   readonly module?: string | undefined
   /** Accepts writes that remove a key's expiry time or owner. Default false. */
   readonly allowPermanent?: boolean | undefined
-  /** Accepts that the migration misses the archived records under the prefix. Default false. */
+  /** Accepts that the migration misses archived records. Default false. */
   readonly allowPartial?: boolean | undefined
   /**
    * Accepts records that a deployed module cannot read. A token that may not list the modules needs this option, because
@@ -119,8 +120,6 @@ interface Inspection {
 }
 
 const ACCEPT = 'To migrate anyway, use migrate --yes, or the option allowUnreadable.'
-const PARTIAL =
-  'Pause archiving until you have also migrated those records in SQL (see docs/archive.md), and use migrate --allow-partial, or the option allowPartial.'
 const UNREADABLE_EXAMPLES_MAX = 10
 const TIMEOUT_MS = 60_000
 const SHOWN_WRITES_MAX = 20
@@ -160,8 +159,13 @@ export function createMigrator(
           const readers = await fetchReaders(modules, waiting)
           if (readers instanceof DecreeError && isGuarded)
             throw invalid(`the records cannot be checked against the deployed modules: ${readers.message}\n${ACCEPT}`)
+          const checksArchives = program.isStored && !options.allowPartial && !(readers instanceof DecreeError)
+          const findArchives = async () =>
+            checksArchives ? (await readArchives((each) => createRequester(session)(each, waiting))).archives : []
+          const archives = await findArchives()
           const unreadable: UnreadableWrite[] = []
           const inspect = (change: KeyChange): void => {
+            if (change.previous?.value !== undefined) rejectArchivedKey(archives, change.key)
             const room = UNREADABLE_EXAMPLES_MAX - unreadable.length
             if (room > 0 && !(readers instanceof DecreeError))
               unreadable.push(...findUnreadable(readers, change).slice(0, room))
@@ -169,16 +173,10 @@ export function createMigrator(
           const runAll = () => migrate(session, driver, prefix, program, { ...options, ...hooks, onProgress, inspect })
           const tried = dryRun ? await runAll() : undefined
           if (program.isStored) {
-            const isChecked = !options.allowPartial && !(readers instanceof DecreeError)
-            const found = isChecked ? await readArchives((each) => createRequester(session)(each, waiting)) : undefined
-            const missed = found?.archives.find((archive) => hasRecordsUnder(archive, prefix))
             const hasSeenEnough = (madePermanent: number, wasFinished: boolean) => {
-              if (missed && !wasFinished)
-                throw new AdminRejection(
-                  `the migration would miss the records in the archive of ${missed.module}.${missed.name}\n${PARTIAL}`,
-                )
+              if (!wasFinished) rejectArchivedPrefix(archives, prefix)
               if (madePermanent > 0 && !allowPermanent) throw new AdminRejection(PERMANENT)
-              return unreadable.length > 0
+              return unreadable.length > 0 && archives.length === 0
             }
             const trial = { ...options, dryRun: true, onProgress: hooks.onTried, inspect, hasSeenEnough }
             await migrate(session, driver, prefix, await compileBatch(source, true, options), trial).catch(
@@ -194,7 +192,10 @@ export function createMigrator(
           if (unreadable.length > 0 && onUnreadable !== undefined) await onUnreadable(unreadable)
           else if (unreadable.length > 0 && isGuarded)
             throw invalid(`${describeUnreadableWrites(unreadable)}\n${ACCEPT}`)
-          return { ...(tried ?? (await runAll())), ...(unreadable.length > 0 && { unreadable }) }
+          const done = tried ?? (await runAll())
+          // An archive may have begun meanwhile.
+          if (!done.wasFinished) rejectArchivedPrefix(await findArchives(), prefix)
+          return { ...done, ...(unreadable.length > 0 && { unreadable }) }
         }),
       )
     }

@@ -41,6 +41,10 @@ export async function runMirror(options: MirrorOptions): Promise<CommandResult> 
       others.push(
         `value omits undeclared fields of ${countText(erasure.stored, 'other record')} that would otherwise match; to test such a field, write stored instead`,
       )
+    if (erasure.original !== undefined)
+      others.push(
+        `${erasure.original} may still have the records; if the archive has moved here, run the mirror with --once, --archive and --accept-database`,
+      )
     const erased = `${countText(erasure.erased, 'archived record')} erased; ${text}`
     return withProblems(erased, schema, { ...status, others }, erasure)
   }

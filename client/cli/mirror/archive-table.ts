@@ -16,6 +16,8 @@ export interface Erasure {
   readonly setAside: number
   /** The remaining rows that meet the condition with their undeclared nested fields. Adding defaults removes those. */
   readonly stored: number
+  /** Where Decree knows the archive to be, if the erasure was in another place. */
+  readonly original?: string | undefined
 }
 
 const jsonOf = (rows: Rows) => `[${rows.map(({ row }) => row).join()}]`

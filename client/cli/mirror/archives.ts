@@ -160,7 +160,7 @@ export class Archives {
     const { archives, nowMs } = await this.#source.readArchives()
     const all = [...this.#recreated.values(), ...archives.filter(({ key }) => !this.#recreated.has(key))]
     this.#sides = await readSides(this.#target, this.#layout.identity, [...this.#layout.relations.values()], all)
-    const known = this.#sides.flatMap(({ progress, foreign }) => [progress, foreign])
+    const known = this.#sides.flatMap(({ relation, progress, foreign }) => [progress, !relation.isRetired && foreign])
     const isUndeclared = ({ module, newLayouts }: ArchiveRecord) =>
       module === this.#layout.identity.module && newLayouts?.length === 0
     this.#unknown = all.filter(
@@ -329,7 +329,8 @@ export class Archives {
     const { raw, typed } = tablesOf(relation)
     const affected = `SELECT key FROM ${raw} UNION SELECT _key FROM ${typed} WHERE _problem IS NOT NULL`
     await this.#layout.refill(relation, (column) => `${column} IN (${affected})`)
-    return relation.isRetired ? { ...counts, live: null } : counts
+    const original = elsewhere && this.#sidesOf(relation).progress?.database?.place
+    return { ...counts, original, ...(relation.isRetired && { live: null }) }
   }
 
   /** Lists in `_problems` why a view lacks records or an archive stands still. */

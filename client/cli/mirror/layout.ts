@@ -7,6 +7,7 @@ import { describeReordering, inheritArchive, inheritFromRaw, inheritPartNames, i
 import { findLostValues } from './lost-values.ts'
 import { type Fault, Refusal } from './refusal.ts'
 import {
+  type Column,
   claimName,
   columnsOf,
   declarationOf,
@@ -250,7 +251,7 @@ export class Layout {
   async #register(old: Relation | undefined, relation: Relation): Promise<void> {
     const { name, isRetired } = relation
     // Dropping the view is the user's way to remove the columns of earlier versions.
-    const isKept = ({ isDeclared }: Relation['columns'][number]) => isDeclared || isRetired || this.#existing.has(name)
+    const isKept = ({ isDeclared }: Column) => isDeclared || isRetired || this.#existing.has(name)
     const kept = { ...relation, columns: relation.columns.filter(isKept) }
     // SQL cannot drop or convert a column without dropping the view.
     const isIntact = this.#has('raw', kept) && this.#has('typed', kept) && this.#existing.has(name)
@@ -259,6 +260,10 @@ export class Layout {
     const result = { ...kept, filled: filled ?? '', ...(!isIntact && { shown: '' }) }
     this.relations.set(name, result)
     if (old !== undefined && this.#has('typed', old)) {
+      // Dropping a column in SQL also drops the view.
+      const restore = (column: Column) =>
+        `ALTER TABLE ${tablesOf(old).typed} ADD IF NOT EXISTS ${columnName(column)} ${column.type}`
+      if (!this.#existing.has(name)) await this.#target.query(old.columns.map(restore).join(';'))
       const dropped = relation.columns.filter((column) => !isKept(column))
       const statements = [
         ...alterColumns(old, relation.columns),

@@ -87,7 +87,7 @@ class StoredRows {
     const parts = key.parts.flatMap((part) => {
       if (typeof part === 'string' || part.type.kind !== 'union') return []
       const value = `parts ->> ${literal(part.name)}`
-      return `SELECT ${literal(`${part.name} = `)} || (${value}) FROM ${this.#archived} WHERE ${value} NOT IN (${part.type.values.map(literal)})`
+      return `SELECT ${literal(`${part.name} = `)} || to_json(${value}) FROM ${this.#archived} WHERE ${value} NOT IN (${part.type.values.map(literal)})`
     })
     const query = `SELECT DISTINCT name FROM (${[fields, ...parts].join(' UNION ALL ')}) names ORDER BY name LIMIT ${HIDDEN_NAMES_MAX + 1}`
     return (await this.#target.query<{ name: string }>(query, [], WHOLE_TABLE_MS_MAX)).map(({ name }) => name)

@@ -2,6 +2,7 @@
 import type { DeclaredKey, Type } from '../../../lang/ast.ts'
 import { memoize } from '../../../lang/lru.ts'
 import { required } from '../../../lang/module/conform.ts'
+import { hasDefaults } from '../../../lang/module/defaults.ts'
 import { fieldNamed, pairVariants } from '../../../lang/module/variants.ts'
 import { hasSameLayout } from '../../admin/modules/archives.ts'
 import type { Fault } from './refusal.ts'
@@ -38,11 +39,16 @@ export function findOmissions(
 
 const hasFields = (own: Type, deployed: Type): boolean => hasFieldsOnce(required(own))(required(deployed))
 
-/** Compares each pair once, because named types are shared. A value of another type appears in `_problems`. */
+const containsRecord = (type: Type): boolean => type.kind === 'record' || ('of' in type && containsRecord(type.of))
+
+/**
+ * Compares each pair once, because named types are shared. A value of another type appears in `_problems`, but undeclared
+ * fields and wrong defaults would not.
+ */
 const hasFieldsOnce = memoize((own: Type) =>
   memoize((deployed: Type): boolean => {
-    if (own.kind !== 'record' || deployed.kind !== 'record')
-      return !('of' in own && 'of' in deployed) || hasFields(own.of, deployed.of)
+    if ('of' in own && 'of' in deployed) return hasFields(own.of, deployed.of)
+    if (own.kind !== 'record' || deployed.kind !== 'record') return !containsRecord(deployed) && !hasDefaults(own)
     // The variants share the column of a field, so one of them cannot omit it.
     return pairVariants(own, deployed).every(([variant, twin = variant]) =>
       own.fields.every(({ name }) => {

@@ -89,6 +89,8 @@ test.each<[string, Partial<Sides>, Partial<Count>, string]>([
     'loss behind',
   ],
   ['Decree was restored', { progress: EARLIER, isReplaced: true }, { outside: 6 }, ''],
+  ['Decree was restored to before a change in SQL', { amendedMs: 1, isReplaced: true }, {}, 'changes'],
+  ['Decree has yet to record a change in SQL', { amendedMs: 1 }, {}, ''],
   ['Decree was restored, and a value has changed', { progress: EARLIER, isReplaced: true }, { changed: 1 }, 'changes'],
   ['another store has the state before the batch', { pending: PENDING, isReplaced: true }, {}, ''],
   ["only Decree's key was restored", { progress: EARLIER }, {}, 'loss ahead behind'],

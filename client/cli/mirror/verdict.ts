@@ -90,6 +90,11 @@ export function findFaults(name: string, sides: Sides, count: Count): readonly F
       'changes',
       `lacks erasures or changes in SQL, the last from ${formatIsoSeconds(sides.progress?.amendedMs ?? 0)} (repeat them)`,
     )
+  if (sides.isReplaced && sides.progress && (sides.amendedMs ?? 0) > (sides.progress.amendedMs ?? 0))
+    add(
+      'changes',
+      'has erasures or changes in SQL that are newer than this store (repeat them in Decree, or undo them)',
+    )
   if (isAhead) add('loss', "may lack records, because Decree's key under archive-progress/ was deleted or restored")
   const to = sides.progress?.database ? ` to ${sides.progress.database.place}` : ''
   if (missing > 0) add('loss', `lacks ${countText(missing, 'record')} that Decree has moved${to}${hint}`)

@@ -1,0 +1,26 @@
+// A migration cannot reach archived records, so a view would mix old and new values.
+import { declaredPrefix, parseExactKey } from '../../../lang/key-parts.ts'
+import { canBeSameKey } from '../../../lang/module/stored-records.ts'
+import { AdminRejection } from '../leader-client.ts'
+import type { ArchiveRecord } from '../modules/archives.ts'
+
+/** Throws if an archive takes records from under the prefix. An empty one counts, because it can begin at any time. */
+export function rejectArchivedPrefix(archives: readonly ArchiveRecord[], prefix: string): void {
+  const overlaps = (own: string) => own.startsWith(prefix) || prefix.startsWith(own)
+  reject(archives.find(({ parts = [] }) => overlaps(declaredPrefix(parts))))
+}
+
+/** Throws if an archive takes records that have the layout of the key. */
+export function rejectArchivedKey(archives: readonly ArchiveRecord[], key: string): void {
+  if (archives.length === 0) return
+  const number = { type: { kind: 'int' } } as const
+  const own = { parts: (parseExactKey(key) ?? []).map((part) => (typeof part === 'string' ? part : number)) }
+  reject(archives.find(({ parts }) => parts !== undefined && canBeSameKey({ parts }, own)))
+}
+
+function reject(archive: ArchiveRecord | undefined): void {
+  if (archive === undefined) return
+  throw new AdminRejection(
+    `the migration does not reach the records in the archive of ${archive.module}.${archive.name}\nPause archiving until you have also migrated those records in SQL (see docs/archive.md), and use migrate --allow-partial, or the option allowPartial.`,
+  )
+}
