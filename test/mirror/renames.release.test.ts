@@ -75,6 +75,9 @@ test.each([
     // Version 0.9.0 has not checked the rows.
     postgres.query(`UPDATE ${module}._decree_mirror SET relations = relations::jsonb #- '{0,hidden}'`)
     expect(await mirrors.once(module), 'the upgrade').toMatchObject(failure('values of fee in the archived key'))
+    await mirrors.once(module, '--accept-changes')
+    await deployFields(module, `memo: string?, ${type.replace('NAME', 'charge: int?, fee')}`)
+    expect(await mirrors.once(module), 'a reused name').toMatchObject(failure('the previously hidden fee'))
   },
 )
 
@@ -229,22 +232,18 @@ test("a module's file cannot omit a field in only some variants", async () => {
   expect(await mirrors.once(path)).toMatchObject(failure("deploy or update the module's file"))
 })
 
-test('an erasure reports the rows in which only an undeclared field meets the condition', async () => {
+test('the condition of an erasure can test undeclared fields and defaults together', async () => {
   const { postgres, db, mirrors } = site
-  await deployFields('unlisted', 'payer: {country: string = "DE"}')
-  const payer = { email: 'ann@example.com' }
+  await deployFields('unlisted', 'payer: {cards: [{country: string = "DE"}?]}')
+  const payer = { email: 'ann@example.com', cards: [null, { bank: 'x' }] }
   await db.put(key('unlisted', 1), { ...OLD, payer })
   await db.put(key('unlisted', 2), { at: Date.now(), payer })
   await mirrors.once('unlisted', ...RULE)
   postgres.query(
     `INSERT INTO unlisted._set_aside SELECT 'entry', 'unlisted/3', parts, value, 0 FROM unlisted._archive_entry`,
   )
-  const eraseBy = (column: string) =>
-    mirrors.once('unlisted', '--erase', 'entry', '--where', `${column} -> 'payer' ? 'email'`, '--yes')
-  expect(await eraseBy('value')).toMatchObject({
-    status: 5,
-    stdout: expect.stringMatching(/3 other records.*write stored instead/),
-  })
-  await db.delete(key('unlisted', 2))
-  expect(await eraseBy('stored')).toMatchObject({ status: 0, stdout: expect.stringContaining('2 archived records') })
+  const expected = JSON.stringify({ ...payer, cards: [null, { bank: 'x', country: 'DE' }] })
+  expect(
+    await mirrors.once('unlisted', '--erase', 'entry', '--where', `value -> 'payer' = '${expected}'`, '--yes'),
+  ).toMatchObject({ status: 5, stdout: expect.stringMatching(/^2 archived records.*\nDecree still has 1 matching/) })
 })

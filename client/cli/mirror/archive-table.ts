@@ -14,8 +14,6 @@ export interface Erasure {
   readonly live: number | null
   /** The rows in `_set_aside` that have an erased key, but do not meet the condition. A migration may have missed them. */
   readonly setAside: number
-  /** The remaining rows that meet the condition with their undeclared nested fields. Adding defaults removes those. */
-  readonly stored: number
   /** Where Decree knows the archive to be, if the erasure was in another place. */
   readonly original?: string | undefined
 }
@@ -187,15 +185,10 @@ export class ArchiveTable {
    */
   async erase(condition: string, own: Totals): Promise<Erasure> {
     const { raw, typed, archive } = this.#tables
-    const withDefaults = valueWithDefaults(this.#relation)
-    const matching = (table: string, value = withDefaults) => `SELECT _row FROM
-      (SELECT ctid AS _row, key, parts, value AS stored, ${value} AS value FROM ${table}) rows WHERE (${condition}\n)`
-    const matches = (table: string) => `ctid IN (${matching(table)})`
+    const matches = (table: string) => `ctid IN (SELECT _row FROM
+      (SELECT ctid AS _row, key, parts, value AS stored, ${valueWithDefaults(this.#relation)} AS value FROM ${table}) rows
+      WHERE (${condition}\n))`
     const aside = matches('_set_aside WHERE relation = $1')
-    const missed = [`${archive} WHERE`, `${raw} WHERE`, '_set_aside WHERE relation = $1 AND'].map((table) => {
-      const rows = `${table} NOT ${withDefaults} @> jsonb_strip_nulls(value)`
-      return `(SELECT count(*) FROM (${matching(rows, 'value')} EXCEPT ${matching(rows)}) missed)`
-    })
     const [counts] = await this.#run<Erasure>(
       `WITH shown AS (DELETE FROM ${archive} WHERE ${matches(archive)} RETURNING key, batch, hash),
         hidden AS (DELETE FROM _set_aside WHERE relation = $1 AND ${aside} RETURNING key, batch, hash),
@@ -206,8 +199,7 @@ export class ArchiveTable {
           FROM (TABLE shown UNION ALL SELECT * FROM hidden WHERE NOT ${inHistory(own)}) rows GROUP BY batch)
       SELECT count(DISTINCT key)::float8 AS erased, (SELECT count(*) FROM ${raw} WHERE ${matches(raw)})::float8 AS live,
           (SELECT count(*) FROM _set_aside WHERE relation = $1 AND key IN (SELECT key FROM shown))::float8
-            - (SELECT count(*) FROM hidden WHERE key IN (SELECT key FROM shown)) AS "setAside",
-          (${missed.join(' + ')})::float8 AS stored
+            - (SELECT count(*) FROM hidden WHERE key IN (SELECT key FROM shown)) AS "setAside"
         FROM (TABLE shown UNION ALL TABLE hidden) rows`,
       [this.#relation.name],
     )

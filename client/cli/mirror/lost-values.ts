@@ -18,6 +18,11 @@ export async function findLostValues(target: Target, old: Relation, next: Versio
   const rows = await StoredRows.of(target, old)
   const hidden = await rows.findUndeclared(next)
   const lost = new Set(hidden.filter((name) => !old.hidden?.includes(name)))
+  // A new field with an earlier field's name would show what that has left behind.
+  const declared = (old.hidden ?? []).filter((name) => !hidden.includes(name))
+  if (declared.length > 0)
+    for (const name of await rows.findUndeclared({ ...old, key: { ...old.key, parts: [] } }))
+      if (declared.includes(name)) lost.add(`the previously hidden ${name}`)
   for (const column of old.columns.filter(isField))
     if (await rows.losesField(column, next.columns)) lost.add(column.name)
   const faults: Fault[] = []

@@ -57,8 +57,8 @@ export interface Column {
   readonly json: string
   /** Like `json`, but nested records have their defaults, and no undeclared fields. Absent if the type contains no record. */
   readonly filtered?: string
-  /** Whether the field, or one inside it, has a default. */
-  readonly hasDefault?: boolean
+  /** Like `json`, but nested records have their defaults. Absent unless the field, or one inside it, has a default. */
+  readonly defaulted?: string
   /** Absent for a column that only earlier versions of the module declare, which is NULL. */
   readonly isDeclared?: true
   /** An SQL condition, which is true if the value has its declared type. */
@@ -229,11 +229,10 @@ function declaredColumns({ parameters, value }: DeclaredKey): readonly Column[] 
     return { ...column('part', name, type, json), fits: `_${sqlType(type)}(${json}) IS NOT NULL` }
   })
   const record = required(value)
-  if (record.kind !== 'record' || record.fields.length > FIELDS_MAX)
-    return [
-      ...parts,
-      { ...column('field', 'value', value, 'value'), fits: fits('value', value), hasDefault: hasDefaults(value) },
-    ]
+  if (record.kind !== 'record' || record.fields.length > FIELDS_MAX) {
+    const defaulted = hasDefaults(value) && { defaulted: defaultedJson('value', value) }
+    return [...parts, { ...column('field', 'value', value, 'value'), fits: fits('value', value), ...defaulted }]
+  }
   const fields = record.fields.map(({ name, type }) => {
     const forField = (sqlOf: (field: Field) => string, absent: string) => {
       const own = (variant: RecordType) => {
@@ -251,7 +250,9 @@ function declaredColumns({ parameters, value }: DeclaredKey): readonly Column[] 
     })
     return {
       ...column('field', name, type, json, filtered),
-      hasDefault,
+      ...(hasDefault && {
+        defaulted: forField((field) => defaultedJson(fieldJson('value', field), field.type), 'NULL::jsonb'),
+      }),
       fits: `jsonb_typeof(value) = 'object' AND ${fitting}`,
     }
   })
@@ -315,8 +316,19 @@ function fits(json: string, type: Type, budget = { checks: NESTED_CHECKS_MAX }):
   }
 }
 
+/** Like `withoutUndeclared`, but only adds the defaults. */
+function defaultedJson(json: string, type: Type, budget = { checks: NESTED_CHECKS_MAX }): string {
+  return hasDefaults(type) ? `coalesce(${withoutUndeclared(json, type, budget, true)}, ${json})` : json
+}
+
 /** Returns an SQL expression that removes undeclared fields from `json` and adds defaults, or `json` itself if it has no records. It is NULL where it cannot tell. */
-function withoutUndeclared(json: string, declared: Type, budget = { checks: NESTED_CHECKS_MAX }): string {
+function withoutUndeclared(
+  json: string,
+  declared: Type,
+  budget = { checks: NESTED_CHECKS_MAX },
+  keepsAll = false,
+): string {
+  const inner = keepsAll ? defaultedJson : withoutUndeclared
   const type = required(declared)
   if (type.kind !== 'record' && type.kind !== 'list' && type.kind !== 'map') return json
   if (budget.checks-- <= 0) return 'NULL::jsonb'
@@ -327,20 +339,20 @@ function withoutUndeclared(json: string, declared: Type, budget = { checks: NEST
   const object = (value: string, filter = '') =>
     rebuilt('object', `jsonb_object_agg(${alias}.key, ${value})`, '{}', `jsonb_each(${json}) ${alias} ${filter}`)
   if (type.kind === 'record') {
-    if (type.variants) return byVariant(json, type, (variant) => withoutUndeclared(json, variant, budget))
+    if (type.variants) return byVariant(json, type, (variant) => inner(json, variant, budget))
     const cases = type.fields.flatMap(({ name, type }) => {
-      const value = withoutUndeclared(element, type, budget)
+      const value = inner(element, type, budget)
       return value === element ? [] : `WHEN ${literal(name)} THEN ${value}`
     })
     const names = type.fields.map(({ name }) => literal(name))
     const value = cases.length === 0 ? element : `CASE ${alias}.key ${cases.join(' ')} ELSE ${element} END`
-    const filter = `WHERE ${alias}.key = ANY(ARRAY[${names.join()}]::text[])`
+    const filter = keepsAll ? 'WHERE true' : `WHERE ${alias}.key = ANY(ARRAY[${names.join()}]::text[])`
     const defaults = type.fields.filter(({ defaultText }) => defaultText !== undefined)
     if (defaults.length === 0) return object(value, filter)
     const filled = writeJson(withDefaults(new Map(), { kind: 'record', fields: defaults }))
     return `(${jsonb(filled)} || ${object(value, `${filter} AND NOT (${element} = 'null' AND ${jsonb(filled)} ? ${alias}.key)`)})`
   }
-  const value = withoutUndeclared(element, type.of, budget)
+  const value = inner(element, type.of, budget)
   if (value === element) return json
   if (type.kind === 'map') return object(value)
   const elements = `jsonb_array_elements(${json}) WITH ORDINALITY ${alias}`

@@ -105,12 +105,12 @@ export function objectOf(columns: readonly Column[], kind: string, asJson: (colu
     FROM unnest(ARRAY[${names.join()}]::text[], ARRAY[${chosen.map(asJson).join()}]::jsonb[]) fields (n, v) WHERE v IS NOT NULL)`
 }
 
-/** Returns SQL for a row's `value` in which the fields that have defaults are as in the view. */
+/** Returns SQL for a row's `value` with the module's defaults. It keeps the undeclared fields. */
 export function valueWithDefaults({ columns, isRetired }: Relation): string {
-  const chosen = columns.filter(({ hasDefault, isDeclared }) => hasDefault && (isDeclared || isRetired))
+  const chosen = columns.filter(({ defaulted, isDeclared }) => defaulted && (isDeclared || isRetired))
   const whole = chosen.find(({ json }) => json === 'value')
-  if (whole !== undefined || chosen.length === 0) return `coalesce(${whole?.filtered ?? 'NULL'}, value)`
-  const fields = objectOf(chosen, 'field ', ({ json, filtered }) => filtered ?? json)
+  if (whole !== undefined || chosen.length === 0) return whole?.defaulted ?? 'value'
+  const fields = objectOf(chosen, 'field ', ({ json, defaulted }) => defaulted ?? json)
   return `CASE WHEN jsonb_typeof(value) = 'object' THEN value || ${fields} ELSE value END`
 }
 
