@@ -195,3 +195,30 @@ test('each restore into a new server causes a rebuild, and a publication of all 
     dump = dumpOf(server)
   }
 })
+
+test.each([
+  ['filtered', 'CREATE OR REPLACE VIEW filtered.n AS SELECT value FROM filtered._typed_n WHERE value > 1'],
+  ['frozen', 'DROP VIEW frozen.n; CREATE TABLE frozen.n (value bigint)'],
+])('the mirror stops if its view has been replaced: %s', async (module, replacement) => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy(module, `key n("${module}"): int;`)
+  await db.put(module, 1)
+  await mirrors.onceHere(module)
+  postgres.query(replacement)
+  for (const options of [[], ['--verify']])
+    expect((await mirrors.onceHere(module, ...options)).stderr).toContain('drop or rename "n"')
+  postgres.query(`ALTER TABLE ${module}.n RENAME TO own`)
+  expect(await mirrors.onceHere(module)).toMatchObject({ status: 0 })
+  expect(postgres.query(`TABLE ${module}.n`)).toBe('1')
+})
+
+test("a reload does not cascade to the user's tables", async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('noted', 'key n("noted"): int;')
+  await db.put('noted', 1)
+  await mirrors.onceHere('noted')
+  postgres.query(`CREATE TABLE noted.note (key text REFERENCES noted._typed_n ON DELETE CASCADE);
+    INSERT INTO noted.note VALUES ('noted')`)
+  expect((await mirrors.onceHere('noted', '--reload')).stderr).toContain('the foreign key note_key_fkey')
+  expect(postgres.query('TABLE noted.note')).toBe('noted')
+})

@@ -168,10 +168,13 @@ export async function readSchema(target: Target) {
 
 /** Bits of `pg_trigger.tgtype`. */
 const BEFORE_EACH_ROW = 3
+/** The end of `viewQuery`, as PostgreSQL prints it. */
+const VIEW_END = "'::regclass IS NOT NULL);"
 
 /**
  * Throws a Refusal if SQL has made a table unsafe. Some statements identify a row by its ctid, which is unique only
- * within a partition. No trigger reports the rows that a foreign key changes in the mirror's own session.
+ * within a partition. No trigger reports the rows that a foreign key changes in the mirror's own session, and a reload
+ * would cascade to the user's tables.
  */
 export async function checkTables(target: Target, relations: readonly Relation[]): Promise<void> {
   const tables = relations.map(tablesOf)
@@ -180,8 +183,8 @@ export async function checkTables(target: Target, relations: readonly Relation[]
         SELECT 'is unlogged, so a crash would empty it; stop the service, make it logged, and run --rebuild' WHERE relpersistence <> 'p'
         UNION ALL SELECT 'has partitions, or is one; move its rows to an ordinary table' FROM pg_inherits
           WHERE inhparent = c.oid OR inhrelid = c.oid
-        UNION ALL SELECT format('has the foreign key %I, which would change or delete its rows; drop that', conname)
-          FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f' AND NOT ARRAY[confdeltype, confupdtype] <@ '{a,r}'
+        UNION ALL SELECT format('is part of the foreign key %I, which would change or delete rows; drop that', conname)
+          FROM pg_constraint WHERE c.oid IN (conrelid, confrelid) AND contype = 'f' AND NOT ARRAY[confdeltype, confupdtype] <@ '{a,r}'
         UNION ALL SELECT format('has the trigger %I, which could skip or change its rows; drop that, or run it AFTER', tgname)
           FROM pg_trigger WHERE tgrelid = c.oid AND tgtype & ${BEFORE_EACH_ROW} = ${BEFORE_EACH_ROW} AND tgenabled <> 'D'
         UNION ALL SELECT format('has the rule %I, which could skip its rows; drop that', rulename)
@@ -189,6 +192,9 @@ export async function checkTables(target: Target, relations: readonly Relation[]
         UNION ALL SELECT 'has been replaced, and its view reads the old one; run --rebuild' FROM pg_rewrite r
           WHERE ev_class = to_regclass(view) AND rulename = '_RETURN'
             AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = r.tableoid AND objid = r.oid AND refobjid = c.oid)
+        UNION ALL SELECT format('no longer has the mirror''s own view; drop or rename %s, and run the mirror again', view)
+          FROM pg_class v WHERE v.oid = to_regclass(view)
+            AND (relkind = 'v' AND pg_get_viewdef(v.oid) LIKE ${literal(`%${VIEW_END}`)}) IS NOT TRUE
       ) faults (fault)`,
     [
       [...tables.map(({ typed }) => typed), ...tables.flatMap(({ raw, archive }) => [raw, archive]), ...PRIVATE_TABLES],
