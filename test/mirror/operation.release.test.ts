@@ -222,3 +222,15 @@ test("a reload does not cascade to the user's tables", async () => {
   expect((await mirrors.onceHere('noted', '--reload')).stderr).toContain('the foreign key note_key_fkey')
   expect(postgres.query('TABLE noted.note')).toBe('noted')
 })
+
+test("removing an old column does not drop the user's view of it", async () => {
+  const { postgres, mirrors, deploy } = site
+  for (const field of ['fee', 'charge']) {
+    await deploy('kept', `key n("kept"): {${field}: int?};`)
+    await mirrors.onceHere('kept')
+  }
+  postgres.query('CREATE VIEW kept.own AS SELECT fee FROM kept._typed_n; DROP VIEW kept.n')
+  expect((await mirrors.onceHere('kept')).stderr).toContain('cannot drop column fee')
+  postgres.query('DROP VIEW kept.own')
+  expect(await mirrors.onceHere('kept')).toMatchObject({ status: 0 })
+})

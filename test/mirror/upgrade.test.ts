@@ -1,6 +1,7 @@
 // Both dumps are copies of this module. They have two users, and entries whose amounts are 1.
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { administer } from '../../client/admin.ts'
 import { shareSite } from './site.ts'
 
 const site = shareSite()
@@ -66,6 +67,14 @@ test('the upgrade records where an archive is, even without --archive', async ()
   await site.mirrors.once('old')
   const place = expect.stringContaining('the schema "old" in postgres://')
   expect(await site.db.get('archive-progress/old/entry')).toMatchObject({ database: { place } })
+})
+
+test('an archive of 0.9.0 stops only the migrations of its own key', async () => {
+  await loadArchive()
+  const admin = administer(site.mirrors.addresses)
+  const source = 'module touch; export program upgrade(name: string, old: any) { put name old; }'
+  await expect(admin.migrate('entry/', source)).rejects.toThrow('the archive of old.entry')
+  expect(await admin.migrate('user/', source)).toMatchObject({ keys: 2 })
 })
 
 test('an archive whose part was renamed under 0.9.0 opens whole', async () => {

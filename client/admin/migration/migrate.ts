@@ -8,7 +8,7 @@ import { formatValue } from '../../json/value.ts'
 import { isProgramFailure, withinLimits } from '../../program/batches.ts'
 import { type DryRunWrite, decodeWrite, requestText, writesIn } from '../../program/dry-run.ts'
 import { encodeProgram, mayWrite, type Parameters } from '../../program/program.ts'
-import { createRequester } from '../../program/requests.ts'
+import { createRequester, type Request } from '../../program/requests.ts'
 import { checkRange } from '../../program/scan.ts'
 import type { CallOptions, ProgramResult } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
@@ -16,7 +16,6 @@ import { decodeValue, type Value } from '../../value.ts'
 import { BulkDriver, leaderCallCounter, type WithSession } from '../background.ts'
 import { cancellable } from '../cancellable.ts'
 import { AdminRejection } from '../leader-client.ts'
-import { readArchives } from '../modules/archives.ts'
 import type { AdminModules } from '../modules/modules.ts'
 import { type ReportOnExit, trackChange } from '../partial-change.ts'
 import {
@@ -27,7 +26,7 @@ import {
   PERMANENT,
   PROGRESS_PREFIX,
 } from './batch-program.ts'
-import { rejectArchivedKey, rejectArchivedPrefix } from './missed-archives.ts'
+import { findArchives, rejectArchivedKey, rejectArchivedPrefix } from './missed-archives.ts'
 import { describeUnreadableWrites, fetchReaders, findUnreadable, type UnreadableWrite } from './readability.ts'
 
 /** Options of `migrate`. `timeoutMs` (default 60,000) applies to each transaction. */
@@ -159,10 +158,12 @@ export function createMigrator(
           const readers = await fetchReaders(modules, waiting)
           if (readers instanceof DecreeError && isGuarded)
             throw invalid(`the records cannot be checked against the deployed modules: ${readers.message}\n${ACCEPT}`)
-          const checksArchives = program.isStored && !options.allowPartial && !(readers instanceof DecreeError)
-          const findArchives = async () =>
-            checksArchives ? (await readArchives((each) => createRequester(session)(each, waiting))).archives : []
-          const archives = await findArchives()
+          const request: Request = (each) => createRequester(session)(each, waiting)
+          const readArchives = async () =>
+            program.isStored && !options.allowPartial
+              ? findArchives(request, readers instanceof DecreeError ? undefined : readers)
+              : []
+          const archives = await readArchives()
           const unreadable: UnreadableWrite[] = []
           const inspect = (change: KeyChange): void => {
             if (change.previous?.value !== undefined) rejectArchivedKey(archives, change.key)
@@ -194,7 +195,7 @@ export function createMigrator(
             throw invalid(`${describeUnreadableWrites(unreadable)}\n${ACCEPT}`)
           const done = tried ?? (await runAll())
           // An archive may have begun meanwhile.
-          if (!done.wasFinished) rejectArchivedPrefix(await findArchives(), prefix)
+          if (!done.wasFinished) rejectArchivedPrefix(await readArchives(), prefix)
           return { ...done, ...(unreadable.length > 0 && { unreadable }) }
         }),
       )

@@ -1,8 +1,19 @@
 // A migration cannot reach archived records, so a view would mix old and new values.
 import { declaredPrefix, parseExactKey } from '../../../lang/key-parts.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
+import type { Request } from '../../program/requests.ts'
 import { AdminRejection } from '../leader-client.ts'
-import type { ArchiveRecord } from '../modules/archives.ts'
+import { type ArchiveRecord, ignoreDenial, readArchives } from '../modules/archives.ts'
+import type { Readers } from './readability.ts'
+
+/** Returns the archives that the token may read. Version 0.9.0 has not stored their layouts, which the `readers` supply. */
+export async function findArchives(request: Request, readers: Readers | undefined): Promise<readonly ArchiveRecord[]> {
+  const { archives = [] } = (await readArchives(request).catch(ignoreDenial)) ?? {}
+  return archives.map((archive) => {
+    const declared = readers?.get(archive.module)?.find(({ name }) => name === archive.name)
+    return { ...(declared && { parts: declared.parts }), ...archive }
+  })
+}
 
 /** Throws if an archive takes records from under the prefix. An empty one counts, because it can begin at any time. */
 export function rejectArchivedPrefix(archives: readonly ArchiveRecord[], prefix: string): void {

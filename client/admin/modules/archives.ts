@@ -7,6 +7,7 @@ import { findChangedDefault } from '../../../lang/module/changed-defaults.ts'
 import { formatKey } from '../../../lang/module/signature.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
 import { ARCHIVES_PREFIX } from '../../../proto/wire/modules.ts'
+import { DecreeError } from '../../errors.ts'
 import { programOf, type Request } from '../../program/requests.ts'
 import { decodeValue, encodeValue } from '../../value.ts'
 
@@ -69,6 +70,11 @@ export async function readArchives(request: Request) {
     return { ...value, key, revision, module: `${module}`, name: `${name}`, newLayouts }
   })
   return { archives, nowMs: now }
+}
+
+/** Rethrows any error but a token's lack of rights. */
+export function ignoreDenial(error: unknown): undefined {
+  if (DecreeError.from(error).code !== 'not_allowed') throw error
 }
 
 /** Stores an archive's `newLayouts`, or deletes them. */

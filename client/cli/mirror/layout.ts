@@ -267,7 +267,7 @@ export class Layout {
       const dropped = relation.columns.filter((column) => !isKept(column))
       const statements = [
         ...alterColumns(old, relation.columns),
-        ...dropped.map((column) => `ALTER TABLE ${tablesOf(old).typed} DROP ${columnName(column)} CASCADE`),
+        ...dropped.map((column) => `ALTER TABLE ${tablesOf(old).typed} DROP ${columnName(column)}`),
       ]
       if (statements.length > 0) {
         this.#alterations.set(name, { statements, columns: result.columns })

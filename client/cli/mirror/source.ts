@@ -6,7 +6,7 @@ import { SerialQueue } from '../../../proto/util/serial-queue.ts'
 import { epochAt } from '../../../proto/wire/epochs.ts'
 import { ARCHIVES_PREFIX } from '../../../proto/wire/modules.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
-import { type NamedDefinition, readArchives } from '../../admin/modules/archives.ts'
+import { ignoreDenial, type NamedDefinition, readArchives } from '../../admin/modules/archives.ts'
 import { listIndexes } from '../../admin/modules/indexes.ts'
 import { modulesOf, sendToLeader } from '../../admin/modules/transports.ts'
 import { createBulkRequester } from '../../admin/prefix/programs.ts'
@@ -259,9 +259,4 @@ function commonPrefix(keys: readonly DeclaredKey[]): string {
   const characters = [...first]
   while (!others.every((other) => other.startsWith(characters.join('')))) characters.pop()
   return characters.join('')
-}
-
-/** Rethrows any error but a token's lack of rights. */
-function ignoreDenial(error: unknown): undefined {
-  if (DecreeError.from(error).code !== 'not_allowed') throw error
 }
