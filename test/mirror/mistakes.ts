@@ -238,7 +238,7 @@ class Operator {
       )
       if (usable.length === 0) return
       const { content, world } = this.#random.pick(usable)
-      await store.admin.restorePrefix(content, 'payment/', PATIENT)
+      await store.admin.restorePrefix(content, 'payment/', { ...PATIENT, confirm: () => true })
       // A payment that the archive has is simply deleted again.
       const isArchived = ({ id }: Payment) => this.#isShown(store.world.payments.get(id))
       store.note([...world.payments.values()].filter((payment) => payment.move === undefined && !isArchived(payment)))

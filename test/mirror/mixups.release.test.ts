@@ -348,6 +348,26 @@ test('the mirror stops if a restore of PostgreSQL has undone a migration in SQL'
   expect(postgres.query('SELECT count(*) FROM reverted.entry')).toBe('2')
 })
 
+test('a prefix restore asks before it brings back an erased record', async () => {
+  const { cluster, db, mirrors, deploy } = site
+  const admin = administer(cluster.addresses)
+  const [before = '', after = ''] = ['before', 'after'].map((name) => join(mirrors.directory, `${name}-erasure.gz`))
+  await deploy('revived', entryOf('revived'))
+  await db.put(key('revived', 1), OLD)
+  await admin.backup(before)
+  await mirrors.once('revived', ...RULE)
+  await mirrors.once('revived', '--erase', 'entry', '--where', 'true', '--yes')
+  await db.put(key('revived', 2), OLD)
+  await admin.backup(after)
+  const command = [process.execPath, CLIENT, '--server-ip', cluster.addresses.join(), 'restore', before, 'revived/']
+  expect(await runCommand(command)).toMatchObject({ status: 1, stderr: expect.stringMatching(/newer than.*--yes/s) })
+  expect(await admin.restorePrefix(after, 'revived/')).toMatchObject({ saved: 1 })
+  expect(await admin.restorePrefix(before, 'unrelated/')).toMatchObject({ saved: 0 })
+  expect(await db.count('revived/')).toBe(1)
+  expect(await runCommand([...command, '--yes'])).toMatchObject({ status: 0 })
+  expect(await db.count('revived/')).toBe(2)
+})
+
 test.each(['archive-progress/rewound/', 'a'])("an exact restore of %s keeps an archive's totals", async (prefix) => {
   const { cluster, db, mirrors, deploy } = site
   await deploy('rewound', entryOf('rewound'))

@@ -1,9 +1,9 @@
 // A migration cannot reach archived records, so a view would mix old and new values.
-import { declaredPrefix, parseExactKey } from '../../../lang/key-parts.ts'
+import { parseExactKey } from '../../../lang/key-parts.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
 import type { Request } from '../../program/requests.ts'
 import { AdminRejection } from '../leader-client.ts'
-import { type ArchiveRecord, ignoreDenial, readArchives } from '../modules/archives.ts'
+import { type ArchiveRecord, ignoreDenial, overlapsPrefix, readArchives } from '../modules/archives.ts'
 import type { Readers } from './readability.ts'
 
 /** Returns the archives that the token may read. Version 0.9.0 has not stored their layouts, which the `readers` supply. */
@@ -17,8 +17,7 @@ export async function findArchives(request: Request, readers: Readers | undefine
 
 /** Throws if an archive takes records from under the prefix. An empty one counts, because it can begin at any time. */
 export function rejectArchivedPrefix(archives: readonly ArchiveRecord[], prefix: string): void {
-  const overlaps = (own: string) => own.startsWith(prefix) || prefix.startsWith(own)
-  reject(archives.find(({ parts = [] }) => overlaps(declaredPrefix(parts))))
+  reject(archives.find((archive) => overlapsPrefix(archive, prefix)))
 }
 
 /** Throws if an archive takes records that have the layout of the key. */

@@ -2,7 +2,7 @@
 // writes these records; see docs/internals/formats.md.
 import type { DeclaredIndex, DeclaredKey, Type } from '../../../lang/ast.ts'
 import { definitionOf, parseDefinition } from '../../../lang/indexes/definition.ts'
-import { parseKey } from '../../../lang/key-parts.ts'
+import { declaredPrefix, parseKey } from '../../../lang/key-parts.ts'
 import { findChangedDefault } from '../../../lang/module/changed-defaults.ts'
 import { formatKey } from '../../../lang/module/signature.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
@@ -98,6 +98,12 @@ export function layoutOf({ parts }: KeyLayout): KeyLayout {
 export function covers(archive: ArchiveRecord, module: string, key: KeyLayout & { readonly name: string }): boolean {
   const { parts } = archive
   return parts === undefined ? archive.module === module && archive.name === key.name : canBeSameKey({ parts }, key)
+}
+
+/** Whether an archive may take records from under a prefix. */
+export function overlapsPrefix({ parts = [] }: ArchiveRecord, prefix: string): boolean {
+  const own = declaredPrefix(parts)
+  return own.startsWith(prefix) || prefix.startsWith(own)
 }
 
 /** Whether two declarations have the same strings and parts in the same places. A union can have other values. */

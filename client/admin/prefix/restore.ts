@@ -6,6 +6,7 @@ import { programOf, type Request, stateOf } from '../../program/requests.ts'
 import { liveEntriesOf } from '../backup/entries.ts'
 import type { BackupFile } from '../backup/reader.ts'
 import { openBackupAt, type RecoveryPoint } from '../backup/recovery.ts'
+import { ignoreDenial, overlapsPrefix, readArchives } from '../modules/archives.ts'
 import { type ReportOnExit, readRevision, trackChange } from '../partial-change.ts'
 import { entriesText } from '../words.ts'
 import { type ComparedKey, comparePrefix, createClusterClock, type Difference } from './differences.ts'
@@ -64,8 +65,8 @@ export interface PrefixMode {
   readonly exact?: boolean | undefined
   /**
    * Called before an `exact` restore replaces or deletes entries, if the backup looks wrong. Return true to proceed. A
-   * backup looks wrong if it comes from another cluster or contains no entries under the prefix.
-   * By default, the call then fails.
+   * backup looks wrong if it comes from another cluster or contains no entries under the prefix. Any restore also
+   * calls it if the backup is older than a change of the prefix's archive. By default, the call then fails.
    */
   readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
 }
@@ -103,6 +104,7 @@ export async function restorePrefixFrom(
       if (options.check) return restorePrefix(programs, backup, prefix, options, options.onProgress)
       if (options.exact) await protectArchives(programs, backup, prefix)
       if (options.exact) await confirmSuspiciousBackup(programs, backup, prefix, options)
+      await confirmOlderThanArchive(programs, backup, prefix, options)
       revisionBefore = await readRevision(programs.request)
       const onWritten = (changed: number) => record({ changed, revisionBefore })
       onWritten(0)
@@ -122,6 +124,21 @@ async function protectArchives(programs: BulkRunner, backup: BackupFile, prefix:
     throw invalid(
       `the keys under ${ARCHIVES_PREFIX} show which records have been archived, so --exact cannot change them`,
     )
+}
+
+/** Such a backup brings back erased or unmigrated records, which the mirror would archive again. */
+async function confirmOlderThanArchive(
+  { request }: BulkRunner,
+  { head }: BackupFile,
+  prefix: string,
+  { confirm }: PrefixMode,
+): Promise<void> {
+  const { archives = [] } = (await readArchives(request).catch(ignoreDenial)) ?? {}
+  const savedMs = head.timeMs + (head.timeAheadMs ?? 0)
+  const newer = archives.find((each) => overlapsPrefix(each, prefix) && (each.amendedMs ?? 0) > savedMs)
+  if (newer === undefined) return
+  const warning = `The archive of ${newer.module}.${newer.name} has erasures or changes in SQL that are newer than the backup. Pause archiving until you have repeated them in Decree, or undone them.`
+  if (!(await confirm?.(warning))) throw invalid(warning)
 }
 
 /**

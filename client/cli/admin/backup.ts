@@ -119,7 +119,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
     )
     .option('--check', 'with PREFIX: only count the entries that are missing, changed or new')
     .option('--exact', 'with PREFIX: also overwrite changed entries and delete new ones')
-    .option('--yes', 'do not ask, even if the state is approximate, is from a different cluster or lacks the prefix')
+    .option('--yes', 'do not ask, even if the state is approximate, or the backup looks wrong')
     .option('--keep-admin <name>', 'the token that stays valid if all administrators in the backup were revoked later')
     .option('--undo', 'delete what an unfinished restore has written')
     .option('--directory <path>', 'write the data directory of a new cluster’s first node, or of openLocal')
