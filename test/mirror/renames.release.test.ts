@@ -81,6 +81,23 @@ test.each([
   },
 )
 
+test("a version that is rolled back before the mirror's first commit leaves no values behind", async () => {
+  const { postgres, db, mirrors } = site
+  await deployFields('fleeting', 'fee: int?')
+  await mirrors.once('fleeting')
+  await deployFields('fleeting', '')
+  // The record that does not fit makes the mirror look for a new version before it commits.
+  await db.run('put key("fleeting", 1) {at: 1, fee: 5}; put key("fleeting", 2) {at: "late"};')
+  await using blocker = await connectSql(postgres)
+  await blocker.query('BEGIN; LOCK fleeting._raw_entry IN SHARE MODE')
+  const run = mirrors.once('fleeting')
+  await mirrors.shows('SELECT count(*) FROM pg_locks WHERE NOT granted', '1')
+  await deployFields('fleeting', 'fee: int?')
+  await blocker.query('COMMIT')
+  await run
+  expect(postgres.query('SELECT sum(fee) FROM fleeting.entry')).toBe('5')
+})
+
 test('a rename stops the mirror while a change of the type still waits for a query', async () => {
   const { postgres, db, mirrors } = site
   await deployFields('queued', 'fee: int?')

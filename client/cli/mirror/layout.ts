@@ -278,6 +278,8 @@ export class Layout {
         this.relations.set(name, { ...result, columns })
       }
     }
+    // The next version can arrive before `complete`, and may have the projection of the stored hash again.
+    if (this.isFillDue(name)) this.relations.set(name, { ...this.relation(name), filled: '' })
     await this.#createTables(result)
   }
 
