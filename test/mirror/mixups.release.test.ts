@@ -319,10 +319,13 @@ test('an erasure in a copy of the schema needs consent', async () => {
   expect(await mirrors.once('misled', ...erase)).toMatchObject(failure('to erase here, add --accept-database'))
   expect(await mirrors.once('misled', ...erase, '--accept-database')).toMatchObject({
     status: 5,
-    stdout: expect.stringMatching(/^1 archived record erased.*\n.*\/postgres may still have the records/),
+    stdout: expect.stringMatching(/^1 archived record erased.*\n.*\/postgres may have the archive, without/),
   })
   mirrors.url = postgres.url()
   expect(await mirrors.once('misled', ...RULE), 'the original').toMatchObject({ status: 0 })
+  mirrors.url = postgres.url('misled')
+  expect(await mirrors.once('misled'), 'the copy').toMatchObject({ status: 5 })
+  expect(await mirrors.once('misled', ...RULE, '--accept-database'), 'after a move').toMatchObject({ status: 0 })
 })
 
 test('the mirror stops if a restore of PostgreSQL has undone a migration in SQL', async () => {

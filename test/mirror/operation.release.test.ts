@@ -198,6 +198,10 @@ test('each restore into a new server causes a rebuild, and a publication of all 
 
 test.each([
   ['filtered', 'CREATE OR REPLACE VIEW filtered.n AS SELECT value FROM filtered._typed_n WHERE value > 1'],
+  [
+    'edited',
+    `CREATE OR REPLACE VIEW edited.n AS SELECT value / 100 AS value FROM edited._typed_n WHERE 'edited._raw_n'::regclass IS NOT NULL`,
+  ],
   ['frozen', 'DROP VIEW frozen.n; CREATE TABLE frozen.n (value bigint)'],
 ])('the mirror stops if its view has been replaced: %s', async (module, replacement) => {
   const { postgres, db, mirrors, deploy } = site

@@ -68,7 +68,7 @@ test.each([
     writeFileSync(path, `module ${module}; key entry("${module}", id: int): {at: int};`)
     expect((await mirrors.once(path, ...RULE)).stdout).toContain('1 record archived')
     await deployFields(module, type.replace('NAME', 'charge'))
-    expect(await mirrors.once(module)).toMatchObject(failure('values of fee in the archived key'))
+    expect(await mirrors.once(module)).toMatchObject(failure('change values of fee'))
     expect(await mirrors.once(module, '--accept-changes')).toMatchObject({ status: 0 })
     await deployFields(module, `memo: string?, ${type.replace('NAME', 'charge')}`)
     expect(await mirrors.once(module), 'a later version').toMatchObject({ status: 0 })
@@ -80,6 +80,18 @@ test.each([
     expect(await mirrors.once(module), 'a reused name').toMatchObject(failure('the previously hidden fee'))
   },
 )
+
+test('a new field does not show what an earlier one has left in the archive', async () => {
+  const { db, mirrors } = site
+  await db.put(key('leftover', 1), { ...OLD, fee: 1, payer: { email: 'a' }, payee: { email: 'b' } })
+  await deployFields('leftover', 'payer: {}, payee: {}')
+  await mirrors.once('leftover', ...RULE)
+  await deployFields('leftover', 'payer: {}, payee: {}, fee: int?')
+  expect(await mirrors.once('leftover')).toMatchObject(failure('the previously hidden fee'))
+  await mirrors.once('leftover', '--accept-changes')
+  await deployFields('leftover', 'payer: {email: string?}, payee: {}, fee: int?')
+  expect(await mirrors.once('leftover')).toMatchObject(failure('values of the previously hidden email in'))
+})
 
 test("a version that is rolled back before the mirror's first commit leaves no values behind", async () => {
   const { postgres, db, mirrors } = site
@@ -192,6 +204,8 @@ test('a migration that would miss archived records changes nothing until the use
   expect(await runCommand([...command, '--yes'])).toMatchObject(failure('--allow-partial'))
   expect(await runCommand([...command, '--allow-partial'])).toMatchObject({ status: 0 })
   expect(await db.get(key('scaled', 2))).toMatchObject({ fee: 200 })
+  await site.deploy('scaled', 'key entry("rescaled", id: int): {at: int, fee: int};')
+  await expect(admin.migrate('rescaled/', migration('next'))).rejects.toThrow('the archive of scaled.entry')
 })
 
 test("an accepted loss saves the view's values, even if the key's value was once not a record", async () => {

@@ -6,12 +6,16 @@ import { AdminRejection } from '../leader-client.ts'
 import { type ArchiveRecord, ignoreDenial, overlapsPrefix, readArchives } from '../modules/archives.ts'
 import type { Readers } from './readability.ts'
 
-/** Returns the archives that the token may read. Version 0.9.0 has not stored their layouts, which the `readers` supply. */
+/**
+ * Returns the archives that the token may read, once for each layout that they have or are about to get. Version 0.9.0 has
+ * not stored the layouts, so the `readers` supply them.
+ */
 export async function findArchives(request: Request, readers: Readers | undefined): Promise<readonly ArchiveRecord[]> {
   const { archives = [] } = (await readArchives(request).catch(ignoreDenial)) ?? {}
-  return archives.map((archive) => {
+  return archives.flatMap((archive) => {
     const declared = readers?.get(archive.module)?.find(({ name }) => name === archive.name)
-    return { ...(declared && { parts: declared.parts }), ...archive }
+    const deployed = (archive.newLayouts ?? []).map((layout) => ({ ...archive, ...layout }))
+    return [{ ...(declared && { parts: declared.parts }), ...archive }, ...deployed]
   })
 }
 

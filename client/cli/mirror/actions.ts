@@ -37,10 +37,6 @@ export async function runMirror(options: MirrorOptions): Promise<CommandResult> 
       others.push(
         `_set_aside still has ${countText(erasure.setAside, 'row')} with an erased key but other values; erase such rows with another condition`,
       )
-    if (erasure.original !== undefined)
-      others.push(
-        `${erasure.original} may still have the records; if the archive has moved here, run the mirror with --once, --archive and --accept-database`,
-      )
     const erased = `${countText(erasure.erased, 'archived record')} erased; ${text}`
     return withProblems(erased, schema, { ...status, others }, erasure)
   }

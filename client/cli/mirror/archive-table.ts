@@ -14,8 +14,6 @@ export interface Erasure {
   readonly live: number | null
   /** The rows in `_set_aside` that have an erased key, but do not meet the condition. A migration may have missed them. */
   readonly setAside: number
-  /** Where Decree knows the archive to be, if the erasure was in another place. */
-  readonly original?: string | undefined
 }
 
 const jsonOf = (rows: Rows) => `[${rows.map(({ row }) => row).join()}]`

@@ -21,6 +21,9 @@ import { type Batch, type Count, findFaults, judge, NO_TOTALS, newRecords, succe
 
 const LACKS_THEM = ', so this view lacks them (if they have been moved back, run --reload)'
 
+const LACKS_AMENDMENTS =
+  "may have the archive, without this schema's erasures or changes in SQL; if the archive has moved here, run the mirror with --once, --archive and --accept-database"
+
 const isLoss = ({ acceptance }: Fault) => acceptance === 'loss'
 
 interface Options {
@@ -329,8 +332,8 @@ export class Archives {
     const { raw, typed } = tablesOf(relation)
     const affected = `SELECT key FROM ${raw} UNION SELECT _key FROM ${typed} WHERE _problem IS NOT NULL`
     await this.#layout.refill(relation, (column) => `${column} IN (${affected})`)
-    const original = elsewhere && this.#sidesOf(relation).progress?.database?.place
-    return { ...counts, original, ...(relation.isRetired && { live: null }) }
+    await this.#writeNotices()
+    return relation.isRetired ? { ...counts, live: null } : counts
   }
 
   /** Lists in `_problems` why a view lacks records or an archive stands still. */
@@ -342,6 +345,11 @@ export class Archives {
     for (const { relation, foreign } of this.#sides)
       if (foreign?.records && !relation.isRetired)
         notices.push([relation.name, describeForeign(this.#layout.identity, foreign, relation, LACKS_THEM)])
+    for (const { relation, progress } of this.#sides) {
+      const isUnrecorded = (this.#layout.relation(relation.name).amendedMs ?? 0) > (progress?.amendedMs ?? 0)
+      if (isUnrecorded && progress?.database && !this.#isHere(progress) && this.#options.rules.length === 0)
+        notices.push([relation.name, `${progress.database.place} ${LACKS_AMENDMENTS}`])
+    }
     for (const archive of this.#unknown) notices.push([archive.name, describeUnknown(archive)])
     const text = JSON.stringify(notices)
     if (text === this.#notices) return

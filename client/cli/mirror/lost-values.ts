@@ -1,4 +1,5 @@
 // Finds the values in an archive that a version of the module would hide or change. No migration in Decree reaches them.
+import type { KeyLayout } from '../../admin/modules/archives.ts'
 import { ArchiveTable } from './archive-table.ts'
 import type { Fault } from './refusal.ts'
 import { type Column, isField, literal, type Relation } from './relations.ts'
@@ -9,20 +10,16 @@ import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 const HIDDEN_NAMES_MAX = 1_000
 const SHOWN_NAMES_MAX = 10
 
-type Version = Pick<Relation, 'columns' | 'key'>
+type Version = { readonly columns: readonly Column[]; readonly key?: KeyLayout }
 
 const shownJson = ({ json, filtered }: Column) => filtered ?? json
 
 /** Returns the fault of the version `next`, if any, and the new `Relation.hidden` for when the user has accepted it. */
 export async function findLostValues(target: Target, old: Relation, next: Version) {
   const rows = await StoredRows.of(target, old)
-  const hidden = await rows.findUndeclared(next)
+  const hidden = [...(await rows.countUndeclared(next)).keys()]
   const lost = new Set(hidden.filter((name) => !old.hidden?.includes(name)))
-  // A new field with an earlier field's name would show what that has left behind.
-  const declared = (old.hidden ?? []).filter((name) => !hidden.includes(name))
-  if (declared.length > 0)
-    for (const name of await rows.findUndeclared({ ...old, key: { ...old.key, parts: [] } }))
-      if (declared.includes(name)) lost.add(`the previously hidden ${name}`)
+  for (const name of await rows.findRevealed(next.columns)) lost.add(`the previously hidden ${name}`)
   for (const column of old.columns.filter(isField))
     if (await rows.losesField(column, next.columns)) lost.add(column.name)
   const faults: Fault[] = []
@@ -73,15 +70,15 @@ class StoredRows {
   }
 
   /**
-   * Returns the names of the fields, at any depth, and the values of parts that rows have but a version lacks. This
+   * Counts by name the fields, at any depth, and the values of parts that rows have but a version lacks. This
    * needs no earlier version, so it also finds a rename that the schema has not followed.
    */
-  async findUndeclared({ columns, key }: Version): Promise<readonly string[]> {
+  async countUndeclared({ columns, key }: Version, rows = this.#all): Promise<ReadonlyMap<string, number>> {
     const declared = columns.filter(({ isDeclared }) => isDeclared)
     const whole = declared.find(({ json }) => json === 'value')
     const shown = whole ? shownJson(whole) : objectOf(declared, 'field ', shownJson)
     const ifType = (type: string) => `(CASE jsonb_typeof(stored) WHEN '${type}' THEN stored END)`
-    const fields = `SELECT name FROM (SELECT value, ${shown} AS visible FROM ${this.#all} OFFSET 0) pairs, LATERAL (
+    const fields = `SELECT name FROM (SELECT value, ${shown} AS visible FROM ${rows} OFFSET 0) pairs, LATERAL (
         WITH RECURSIVE walk (name, stored, shown) AS (SELECT 'value', jsonb_strip_nulls(value), visible UNION ALL
           SELECT inside.* FROM walk, LATERAL (SELECT key, value, shown -> key FROM jsonb_each${ifType('object')} UNION ALL
               SELECT name, value, shown -> (at::int - 1) FROM jsonb_array_elements${ifType('array')} WITH ORDINALITY e (value, at)
@@ -89,13 +86,27 @@ class StoredRows {
             WHERE _jsonb(walk.shown) IS NOT NULL AND (inside.stored <@ inside.shown) IS NOT TRUE)
         SELECT name FROM walk WHERE _jsonb(shown) IS NULL AND stored <> 'null') names
       WHERE (jsonb_strip_nulls(value) <@ visible) IS NOT TRUE`
-    const parts = key.parts.flatMap((part) => {
+    const parts = (key?.parts ?? []).flatMap((part) => {
       if (typeof part === 'string' || part.type.kind !== 'union') return []
       const value = `parts ->> ${literal(part.name)}`
       return `SELECT ${literal(`${part.name} = `)} || to_json(${value}) FROM ${this.#archived} WHERE ${value} NOT IN (${part.type.values.map(literal)})`
     })
-    const query = `SELECT DISTINCT name FROM (${[fields, ...parts].join(' UNION ALL ')}) names ORDER BY name LIMIT ${HIDDEN_NAMES_MAX + 1}`
-    return (await this.#target.query<{ name: string }>(query, [], WHOLE_TABLE_MS_MAX)).map(({ name }) => name)
+    const query = `SELECT name, count(*)::float8 FROM (${[fields, ...parts].join(' UNION ALL ')}) names
+      GROUP BY name ORDER BY name LIMIT ${HIDDEN_NAMES_MAX + 1}`
+    const found = await this.#target.query<{ name: string; count: number }>(query, [], WHOLE_TABLE_MS_MAX)
+    return new Map(found.map(({ name, count }) => [name, count]))
+  }
+
+  /** Returns the hidden fields that the new `columns` would show. A new field may have an earlier field's name. */
+  async findRevealed(columns: readonly Column[]): Promise<readonly string[]> {
+    const { columns: old, hidden = [] } = this.#relation
+    // A column is also undeclared while its key is not copied, or while it waits for another type.
+    const isShown = ({ origin, isDeclared }: Column) =>
+      origin !== undefined && (isDeclared || !hidden.some((name) => origin === `field ${name}`))
+    const shown = old.filter(isShown).map((each): Column => ({ ...each, isDeclared: true }))
+    const before = await this.countUndeclared({ columns: shown }, this.#archived)
+    const after = before.size > 0 ? await this.countUndeclared({ columns }, this.#archived) : before
+    return [...before].flatMap(([name, count]) => ((after.get(name) ?? 0) < count ? name : []))
   }
 
   /** Whether the new `columns` would hide or change what the column `old` has shown. A removal may be half of a rename. */

@@ -168,8 +168,8 @@ export async function readSchema(target: Target) {
 
 /** Bits of `pg_trigger.tgtype`. */
 const BEFORE_EACH_ROW = 3
-/** The end of `viewQuery`, as PostgreSQL prints it. */
-const VIEW_END = "'::regclass IS NOT NULL);"
+/** Matches `viewQuery`, as PostgreSQL prints it, once the quoted names have been removed. */
+const VIEW_PATTERN = String.raw`^[\w\s,.]*WHERE \('[\w.]*'::regclass IS NOT NULL\);$`
 
 /**
  * Throws a Refusal if SQL has made a table unsafe. Some statements identify a row by its ctid, which is unique only
@@ -194,7 +194,7 @@ export async function checkTables(target: Target, relations: readonly Relation[]
             AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = r.tableoid AND objid = r.oid AND refobjid = c.oid)
         UNION ALL SELECT format('no longer has the mirror''s own view; drop or rename %s, and run the mirror again', view)
           FROM pg_class v WHERE v.oid = to_regclass(view)
-            AND (relkind = 'v' AND pg_get_viewdef(v.oid) LIKE ${literal(`%${VIEW_END}`)}) IS NOT TRUE
+            AND (relkind = 'v' AND regexp_replace(pg_get_viewdef(v.oid), '"[^"]*"', '', 'g') ~ ${literal(VIEW_PATTERN)}) IS NOT TRUE
       ) faults (fault)`,
     [
       [...tables.map(({ typed }) => typed), ...tables.flatMap(({ raw, archive }) => [raw, archive]), ...PRIVATE_TABLES],
