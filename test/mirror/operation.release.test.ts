@@ -238,3 +238,19 @@ test("removing an old column does not drop the user's view of it", async () => {
   postgres.query('DROP VIEW kept.own')
   expect(await mirrors.onceHere('kept')).toMatchObject({ status: 0 })
 })
+
+test("a running mirror notices changes in SQL after the archive's table was swapped for a copy", async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('swapped', 'key n("swapped", id: int): {at: int};')
+  await db.run('put key("swapped", 1) {at: 1700000000000};')
+  await mirrors.onceHere('swapped', '--archive', 'n', '--by', 'at', '--older-than', '1h')
+  mirrors.start('mirror', 'swapped')
+  await mirrors.prints('mirror', 'swapped is current')
+  postgres.query(`SET search_path = swapped; CREATE TABLE twin (LIKE _archive_n INCLUDING ALL);
+    INSERT INTO twin TABLE _archive_n; DROP TABLE _archive_n; ALTER TABLE twin RENAME TO _archive_n`)
+  await mirrors.shows(`SELECT count(*) FROM pg_trigger WHERE tgrelid = 'swapped._archive_n'::regclass`, '1')
+  await mirrors.kill('mirror')
+  await mirrors.shows(`SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'`, '0')
+  postgres.query('DELETE FROM swapped._archive_n')
+  expect((await mirrors.onceHere('swapped')).stderr).toContain('lacks 1 record')
+})

@@ -437,9 +437,12 @@ export class Layout {
     return [this.database, ...placedTables(relation).flatMap((table) => this.#oids[table] ?? [])]
   }
 
-  /** Throws if a table has been replaced, because the new one may lack changes. The next `Layout` reloads it. */
+  /** Throws if a table has been replaced, because the new one may lack changes or its trigger. The next `Layout` restores both. */
   async checkPlaces(): Promise<void> {
-    const names = [...this.relations.values()].flatMap(placedTables)
+    const names = [...this.relations.values()].flatMap((each) => [
+      ...placedTables(each),
+      tableName('archive', each.name),
+    ])
     const [replaced] = await this.#target.query<{ name: string }>(
       'SELECT name FROM unnest($1::text[], $2::oid[]) t (name, id) WHERE to_regclass(quote_ident(name)) <> id',
       [names, names.map((name) => this.#oids[name])],
