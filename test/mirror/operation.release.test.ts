@@ -254,3 +254,17 @@ test("a running mirror notices changes in SQL after the archive's table was swap
   postgres.query('DELETE FROM swapped._archive_n')
   expect((await mirrors.onceHere('swapped')).stderr).toContain('lacks 1 record')
 })
+
+test("a user's view that only counts the rows of a renamed key is reported", async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('tally', 'key n("tally"): int;')
+  await mirrors.onceHere('tally')
+  postgres.query('CREATE VIEW tally.own AS SELECT count(*) FROM tally.n')
+  await deploy('tally', 'key m("tally"): int;')
+  expect(await mirrors.onceHere('tally')).toMatchObject({
+    status: 5,
+    stdout: expect.stringContaining('tally.own reads'),
+  })
+  postgres.query('DROP VIEW tally.own')
+  expect(await mirrors.onceHere('tally')).toMatchObject({ status: 0 })
+})

@@ -151,14 +151,14 @@ test.each([
   expect(await site.mirrors.once(path)).toMatchObject(failure("deploy or update the module's file"))
 })
 
-test('a column that SQL has dropped comes back with its values, if it is still declared', async () => {
+test('a column that SQL has dropped or converted comes back with its values, if it is still declared', async () => {
   const { postgres, db, mirrors } = site
   await deployFields('trimmed', 'fee: int?')
   await mirrors.once('trimmed')
   await deployFields('trimmed', '')
   await db.put(key('trimmed', 1), OLD)
   await mirrors.once('trimmed', ...RULE)
-  postgres.query('ALTER TABLE trimmed._typed_entry DROP fee CASCADE, DROP at CASCADE')
+  postgres.query('ALTER TABLE trimmed._typed_entry DROP fee CASCADE, DROP id CASCADE, ALTER at TYPE real')
   expect(await mirrors.once('trimmed')).toMatchObject({ status: 0 })
   expect(postgres.query('TABLE trimmed.entry')).toBe(`1|${OLD.at}`)
 })

@@ -260,10 +260,7 @@ export class Layout {
     const result = { ...kept, filled: filled ?? '', ...(!isIntact && { shown: '' }) }
     this.relations.set(name, result)
     if (old !== undefined && this.#has('typed', old)) {
-      // Dropping a column in SQL also drops the view.
-      const restore = (column: Column) =>
-        `ALTER TABLE ${tablesOf(old).typed} ADD IF NOT EXISTS ${columnName(column)} ${column.type}`
-      if (!this.#existing.has(name)) await this.#target.query(old.columns.map(restore).join(';'))
+      if (!this.#existing.has(name)) await this.#restoreColumns(old)
       const dropped = relation.columns.filter((column) => !isKept(column))
       const statements = [
         ...alterColumns(old, relation.columns),
@@ -281,6 +278,20 @@ export class Layout {
     // The next version can arrive before `complete`, and may have the projection of the stored hash again.
     if (this.isFillDue(name)) this.relations.set(name, { ...this.relation(name), filled: '' })
     await this.#createTables(result)
+  }
+
+  /** Brings back the columns that SQL has dropped or converted, which it cannot do without dropping the view. */
+  async #restoreColumns(relation: Relation): Promise<void> {
+    const { typed } = tablesOf(relation)
+    const changed = await this.#target.query<{ statement: string }>(
+      `SELECT format(CASE WHEN attnum IS NULL THEN 'ADD %s %s' ELSE 'ALTER %s TYPE %s USING NULL' END, name, type) AS statement
+        FROM unnest($2::text[], $3::text[]) c (name, type)
+          LEFT JOIN pg_attribute ON attrelid = $1::regclass AND attname = (parse_ident(name))[1]
+        WHERE atttypid IS DISTINCT FROM type::regtype`,
+      [typed, relation.columns.map(columnName), relation.columns.map(({ type }) => type)],
+    )
+    for (const { statement } of changed)
+      await this.#target.query(`ALTER TABLE ${typed} ${statement}`, [], WHOLE_TABLE_MS_MAX)
   }
 
   async #createTables(relation: Relation): Promise<void> {

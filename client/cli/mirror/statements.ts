@@ -197,7 +197,7 @@ function staleViewsQuery(relation: Relation): string[] {
   return [
     `(SELECT DISTINCT ${name}, NULL, format('${message}', v.relnamespace::regnamespace, v.relname, ${name}, attname) COLLATE "default"
       FROM pg_class c JOIN pg_attribute a ON attrelid = c.oid
-        JOIN pg_depend d ON refclassid = 'pg_class'::regclass AND refobjid = c.oid AND refobjsubid = attnum
+        JOIN pg_depend d ON refclassid = 'pg_class'::regclass AND refobjid = c.oid AND refobjsubid IN (attnum${relation.isRetired ? ', 0' : ''})
         JOIN pg_rewrite r ON classid = 'pg_rewrite'::regclass AND objid = r.oid JOIN pg_class v ON v.oid = ev_class
       WHERE c.relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = '_status'::regclass)
         AND c.relname IN (${name}, ${literal(tableName('typed', relation.name))}) AND attname IN (${stale.join()})
