@@ -77,7 +77,9 @@ test('old records move with all their fields, and those that the archive cannot 
   // The archived records keep their shape, until the user migrates them too.
   await db.put(key('moves', -1), { amount: 1, at: Date.now() })
   await deploy('moves', entryOf('moves', 'amount: int, at: int, note: string?'))
-  expect(await mirrors.once('moves')).toMatchObject(failure('values of cents in the archived key entry'))
+  expect(await mirrors.once('moves')).toMatchObject(
+    failure('values of cents, the previously hidden note in the archived'),
+  )
   expect((await mirrors.once('moves', '--accept-changes')).stdout).toContain('except for 1,098 records')
   postgres.query(`UPDATE moves._archive_entry SET value = value || jsonb_build_object('amount', value -> 'cents')`)
   expect(await mirrors.once('moves', '--rebuild')).toMatchObject(failure('has 1,098 rows that SQL has changed'))
