@@ -50,7 +50,7 @@ test('the page on archives moves a record, which the view still shows, and moves
   const state = 'SELECT value, (SELECT count(*) FROM ledger._archive_entry), cents FROM ledger._raw_entry, ledger.entry'
   expect(await follow('docs/archive.md', state)).toEqual([
     expect.stringMatching(/^250\nentry\|1\|90 days/),
-    'UPDATE 1',
+    'UPDATE 1\nUPDATE 0',
     '',
     '{"at": 1767225600000, "cents": 250, "amount": 250}|0|250',
   ])
