@@ -194,6 +194,7 @@ export class Layout {
     await this.#save()
   }
 
+  /** Records the time of an erasure or a change in SQL. `Archives.announce` copies it to Decree after the commit. */
   async markAmended(name: string, amendedMs: number): Promise<void> {
     this.relations.set(name, { ...this.relation(name), amendedMs })
     await this.#save()
@@ -275,7 +276,7 @@ export class Layout {
         this.relations.set(name, { ...result, columns })
       }
     }
-    // The next version can arrive before `complete`, and may have the projection of the stored hash again.
+    // A rollback before `complete` would match the stored hash, although rows were written for this version.
     if (this.isFillDue(name)) this.relations.set(name, { ...this.relation(name), filled: '' })
     await this.#createTables(result)
   }

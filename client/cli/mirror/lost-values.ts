@@ -2,7 +2,7 @@
 import type { KeyLayout } from '../../admin/modules/archives.ts'
 import { ArchiveTable } from './archive-table.ts'
 import type { Fault } from './refusal.ts'
-import { type Column, isField, literal, type Relation } from './relations.ts'
+import { type Column, isField, literal, type Relation, shownJson } from './relations.ts'
 import { objectOf, tablesOf, valueWithDefaults } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 
@@ -12,9 +12,7 @@ const SHOWN_NAMES_MAX = 10
 
 type Version = { readonly columns: readonly Column[]; readonly key?: KeyLayout }
 
-const shownJson = ({ json, filtered }: Column) => filtered ?? json
-
-/** Returns the fault of the version `next`, if any, and the new `Relation.hidden` for when the user has accepted it. */
+/** Returns the faults of the version `next`, and its `Relation.hidden`, which is stored once the user accepts them. */
 export async function findLostValues(target: Target, old: Relation, next: Version) {
   const rows = await StoredRows.of(target, old)
   const hidden = [...(await rows.countUndeclared(next)).keys()]
@@ -70,8 +68,8 @@ class StoredRows {
   }
 
   /**
-   * Counts by name the fields, at any depth, and the values of parts that rows have but a version lacks. This
-   * needs no earlier version, so it also finds a rename that the schema has not followed.
+   * Counts the undeclared fields at any depth, and the undeclared values of parts, by name. The count does not depend on
+   * the previous version, so it also finds a rename that the mirror has missed.
    */
   async countUndeclared({ columns, key }: Version, rows = this.#all): Promise<ReadonlyMap<string, number>> {
     const declared = columns.filter(({ isDeclared }) => isDeclared)

@@ -6,7 +6,7 @@ import { hasDefaults } from '../../../lang/module/defaults.ts'
 import { fieldNamed, pairVariants } from '../../../lang/module/variants.ts'
 import { hasSameLayout } from '../../admin/modules/archives.ts'
 import type { Fault } from './refusal.ts'
-import { type Column, columnsOf, matchRelations, narrowsParts, type Relation } from './relations.ts'
+import { type Column, columnsOf, matchRelations, narrowsParts, type Relation, shownJson } from './relations.ts'
 
 /** Whether one of the `deployed` keys has the layout of `key`, and all its fields with the same defaults. */
 export function isDeployed(key: DeclaredKey, deployed: readonly DeclaredKey[]): boolean {
@@ -22,7 +22,7 @@ export function findOmissions(
 ): readonly Fault[] {
   const heirs = new Map(Array.from(matchRelations(stored, keys), ([key, relation]) => [relation, key]))
   const sqlOf = (columns: readonly Column[]) =>
-    new Map(columns.map(({ origin, type, json, filtered }) => [origin, `${type} ${filtered ?? json}`]))
+    new Map(columns.map((column) => [column.origin, `${column.type} ${shownJson(column)}`]))
   return [...matchRelations(stored, deployed)].flatMap(([twin, relation]) => {
     const { name, columns } = relation
     const heir = heirs.get(relation)

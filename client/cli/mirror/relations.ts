@@ -193,6 +193,9 @@ export function columnsOf(declared: DeclaredKey, earlier: readonly Column[]): re
   return [...kept, ...wanted.values()]
 }
 
+/** Returns the SQL expression for the JSON value that the view shows. */
+export const shownJson = ({ json, filtered }: Column): string => filtered ?? json
+
 export const isField = ({ origin }: Column): boolean => origin?.startsWith('field ') === true
 
 export function undeclared({ fits, isDeclared, ...column }: Column): Column {

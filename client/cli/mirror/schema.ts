@@ -63,7 +63,7 @@ export async function prepareSchema(target: Target, module: string, format: numb
   const upgrades = [...(format < 2 ? toFormat2(target.schema) : []), ...(format < 3 ? TO_FORMAT_3 : [])]
   if (upgrades.length > 0 && !(await target.alter(upgrades)))
     throw new DecreeError('unreachable', `${target.subject} needs an upgrade, but a query is using it`)
-  // An older schema that awaits a reload has an unknown history, whereas a new one has none.
+  // NULL means that the history is unknown. A new schema has no history yet.
   if (format === 0) await target.query(`UPDATE _status SET history = '0'`)
   // Default privileges may have opened the new tables.
   if (format < 2) for (const table of PRIVATE_TABLES) await restrict(target, table)

@@ -1,7 +1,7 @@
 // The SQL for a relation's tables. `raw` has the records that are in Decree, and `archive` those that were moved out of it,
 // both as JSON. `typed` is computed from these two, and has one row per key. The view selects its columns.
 import { hash } from 'node:crypto'
-import { type Column, identifier, literal, type Relation } from './relations.ts'
+import { type Column, identifier, literal, type Relation, shownJson } from './relations.ts'
 
 /** A view may use these names, but the typed table cannot. */
 const RESERVED_COLUMNS = new Set(['_key', '_problem', 'tableoid', 'xmin', 'cmin', 'xmax', 'cmax', 'ctid'])
@@ -91,7 +91,7 @@ export function projectionOf(relation: Relation, filter: KeyFilter = ALL_KEYS): 
     `CASE WHEN is_reused THEN ${literal(REUSED)} ${misfits.join(' ')} END AS _problem`,
     ...relation.columns.map(
       (column) =>
-        `${column.isDeclared ? `_${column.type}(${column.filtered ?? column.json})` : `NULL::${column.type}`} AS ${columnName(column)}`,
+        `${column.isDeclared ? `_${column.type}(${shownJson(column)})` : `NULL::${column.type}`} AS ${columnName(column)}`,
     ),
   ]
   return `SELECT ${columns.join()} FROM (${records} OFFSET 0) records`
