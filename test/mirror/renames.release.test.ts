@@ -208,6 +208,26 @@ test('a migration that would miss archived records changes nothing until the use
   await expect(admin.migrate('rescaled/', migration('next'))).rejects.toThrow('the archive of scaled.entry')
 })
 
+test.each([
+  ['a prefix', 'for k, v in scan "sought/" { put k v; }', {}],
+  ['a computed key', 'put name get key("sought", 1);', {}],
+  ['an interpolated key', 'put name get $"sought/{old}";', {}],
+  ['a borrowed declaration', 'put name get entry2(1);', { module: 'module m; key entry2("sought", id: int): any;' }],
+])('a migration of another prefix is rejected if it looks for archived records by %s', async (_, body, options) => {
+  const { db, mirrors } = site
+  const admin = administer(mirrors.addresses)
+  await deployFields('sought', '')
+  await db.put(key('sought', 1), OLD)
+  await db.put('seeker/1', 1)
+  await mirrors.once('sought', ...RULE)
+  const source = `module seek; export program upgrade(name: string, old: any) { ${body} }`
+  for (const dryRun of [true, false])
+    await expect(admin.migrate('seeker/', source, { ...options, dryRun })).rejects.toThrow(
+      'the archive of sought.entry',
+    )
+  expect(await db.get('seeker/1')).toBe(1)
+})
+
 test("an accepted loss saves the view's values, even if the key's value was once not a record", async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('shaped', 'key entry("shaped", id: int): any;')

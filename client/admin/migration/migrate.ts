@@ -26,7 +26,7 @@ import {
   PERMANENT,
   PROGRESS_PREFIX,
 } from './batch-program.ts'
-import { findArchives, rejectArchivedKey, rejectArchivedPrefix } from './missed-archives.ts'
+import { findArchives, rejectArchivedKey, rejectArchivedRange } from './missed-archives.ts'
 import { describeUnreadableWrites, fetchReaders, findUnreadable, type UnreadableWrite } from './readability.ts'
 
 /** Options of `migrate`. `timeoutMs` (default 60,000) applies to each transaction. */
@@ -114,8 +114,10 @@ interface Hooks {
 /** Lets a dry run check its writes. */
 interface Inspection {
   readonly inspect?: (change: KeyChange) => void
+  /** Called before each batch. It throws to stop the migration. */
+  readonly onState?: (progress: Migration) => void
   /** Whether to return early. `madePermanent` counts only the keys of this run. */
-  readonly hasSeenEnough?: (madePermanent: number, wasFinished: boolean) => boolean
+  readonly hasSeenEnough?: (madePermanent: number) => boolean
 }
 
 const ACCEPT = 'To migrate anyway, use migrate --yes, or the option allowUnreadable.'
@@ -160,7 +162,7 @@ export function createMigrator(
             throw invalid(`the records cannot be checked against the deployed modules: ${readers.message}\n${ACCEPT}`)
           const request: Request = (each) => createRequester(session)(each, waiting)
           const readArchives = async () =>
-            program.isStored && !options.allowPartial
+            program.canWrite && !options.allowPartial
               ? findArchives(request, readers instanceof DecreeError ? undefined : readers)
               : []
           const archives = await readArchives()
@@ -171,15 +173,19 @@ export function createMigrator(
             if (room > 0 && !(readers instanceof DecreeError))
               unreadable.push(...findUnreadable(readers, change).slice(0, room))
           }
-          const runAll = () => migrate(session, driver, prefix, program, { ...options, ...hooks, onProgress, inspect })
+          const rejectMisses = ({ wasFinished }: Migration, found = archives): void => {
+            if (!wasFinished) rejectArchivedRange(found, prefix, program.strings)
+          }
+          const checks = { inspect, onState: rejectMisses }
+          const runAll = () =>
+            migrate(session, driver, prefix, program, { ...options, ...hooks, onProgress, ...checks })
           const tried = dryRun ? await runAll() : undefined
           if (program.isStored) {
-            const hasSeenEnough = (madePermanent: number, wasFinished: boolean) => {
-              if (!wasFinished) rejectArchivedPrefix(archives, prefix)
+            const hasSeenEnough = (madePermanent: number) => {
               if (madePermanent > 0 && !allowPermanent) throw new AdminRejection(PERMANENT)
               return unreadable.length > 0 && archives.length === 0
             }
-            const trial = { ...options, dryRun: true, onProgress: hooks.onTried, inspect, hasSeenEnough }
+            const trial = { ...options, dryRun: true, onProgress: hooks.onTried, ...checks, hasSeenEnough }
             await migrate(session, driver, prefix, await compileBatch(source, true, options), trial).catch(
               (error: unknown) => {
                 if (error instanceof AdminRejection || !isCausedByKeys(error)) throw error
@@ -195,7 +201,7 @@ export function createMigrator(
             throw invalid(`${describeUnreadableWrites(unreadable)}\n${ACCEPT}`)
           const done = tried ?? (await runAll())
           // An archive may have begun meanwhile.
-          if (!done.wasFinished) rejectArchivedPrefix(await readArchives(), prefix)
+          rejectMisses(done, await readArchives())
           return { ...done, ...(unreadable.length > 0 && { unreadable }) }
         }),
       )
@@ -288,8 +294,9 @@ async function migrate(
     const { keys, skipped, madePermanent, finished, pass } = state
     const wroteNothing = !dryRun && keys > 0 && (!program.canWrite || state.unwritten === keys)
     const progress = { keys, skipped, madePermanent, ...before, ...(wroteNothing && { wroteNothing }) }
+    options.onState?.(progress)
     options.onProgress?.(progress)
-    if (options.hasSeenEnough?.(madePermanent - permanentBefore, before.wasFinished) || finished)
+    if (options.hasSeenEnough?.(madePermanent - permanentBefore) || finished)
       return { ...progress, ...(logs.length > 0 && { logs: logs.map(withOptionalFile) }) }
     const { response } = await step(runLargestBatch)
     state = checkState(await resultOf(response), prefix, at)

@@ -19,9 +19,19 @@ export async function findArchives(request: Request, readers: Readers | undefine
   })
 }
 
-/** Throws if an archive takes records from under the prefix. An empty one counts, because it can begin at any time. */
-export function rejectArchivedPrefix(archives: readonly ArchiveRecord[], prefix: string): void {
-  reject(archives.find((archive) => overlapsPrefix(archive, prefix)))
+/**
+ * Throws if an archive takes records from under the prefix, or if the program's `strings` spell its key. A dry run cannot
+ * reveal the second case: the records that the program looks for may all be archived. An empty archive counts, because
+ * it can begin at any time.
+ */
+export function rejectArchivedRange(
+  archives: readonly ArchiveRecord[],
+  prefix: string,
+  strings: readonly string[],
+): void {
+  const words = new Set([prefix, ...strings].flatMap((text) => [text, ...text.split('/')]))
+  const isSpelled = ({ parts }: ArchiveRecord) => parts?.every((part) => typeof part !== 'string' || words.has(part))
+  reject(archives.find((archive) => overlapsPrefix(archive, prefix) || isSpelled(archive)))
 }
 
 /** Throws if an archive takes records that have the layout of the key. */
