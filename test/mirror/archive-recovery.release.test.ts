@@ -743,6 +743,24 @@ test.each([
   expect(postgres.query(counts)).toBe(viewedAndSetAside)
 })
 
+test('an accepted loss keeps the last copies under an earlier key that is still declared', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  const others = 'key total("both_total", id: int): {at: int}; key hold("both_hold", id: int): {cents: int};'
+  await deploy('both', entryOf('both') + others)
+  await book('both', 0, 3)
+  await db.run('put key("both_total", 1) {at: 1}; put key("both_hold", 1) {cents: 1};')
+  await mirrors.once('both')
+  const dump = postgres.dump('--schema', 'both')
+  await deploy('both', entryOf('both') + entryOf('both_line', 'line') + others)
+  await db.run('delete scan "both/"; delete scan "both_hold/"; put key("both_total", 1) {at: 2};')
+  await book('both_line', 0, 3)
+  await mirrors.once('both', ...ruleFor('line'))
+  postgres.query(`DROP SCHEMA "both" CASCADE; ${dump}`)
+  expect(await mirrors.once('both', ...ruleFor('line'), '--accept-loss')).toMatchObject({ status: 5 })
+  const kept = `SELECT split_part(key, '/', 1), count(*) FROM "both"._set_aside GROUP BY 1`
+  expect(postgres.query(kept)).toBe('both|3')
+})
+
 test('a dump continues its archive although the key has another name and another layout since', async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('far', entryOf('far'))

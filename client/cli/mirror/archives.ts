@@ -17,7 +17,7 @@ import type { Relation } from './relations.ts'
 import type { Source } from './source.ts'
 import { GIVEN_KEYS, tableName, tablesOf } from './statements.ts'
 import type { Target } from './target.ts'
-import { type Batch, type Count, findFaults, judge, NO_TOTALS, newRecords, successorOf } from './verdict.ts'
+import { type Basis, type Batch, type Count, findFaults, judge, NO_TOTALS, newRecords, successorOf } from './verdict.ts'
 
 const LACKS_THEM = ', so this view lacks them (if they have been moved back, run --reload)'
 
@@ -114,8 +114,9 @@ export class Archives {
   async announce(): Promise<void> {
     const { request } = this.#source
     let hasWritten = false
-    for (const { relation, progress: found } of this.#sides) {
-      const progress = found ?? (this.#ruleOf(relation) && this.#firstProgress(relation))
+    for (const sides of this.#sides) {
+      const { relation, amendedMs } = sides
+      const progress = sides.progress ?? (this.#ruleOf(relation) && this.#firstProgress(relation))
       if (progress === undefined) continue
       // A deployed layout that the archive has adopted stays, so that it still reveals an outdated file.
       const isSuperseded =
@@ -123,9 +124,8 @@ export class Archives {
       if (isSuperseded) await writeNewLayouts(request, { ...progress, newLayouts: undefined })
       const isMoved = !progress.database || (this.#options.rules.length > 0 && !this.#isHere(progress))
       const record = isMoved ? { ...progress, database: this.#database } : { ...progress }
-      const { amendedMs = 0 } = this.#layout.relation(relation.name)
       // An erasure in a copy of the schema does not concern the original.
-      if (this.#isHere(record) && amendedMs > (progress.amendedMs ?? 0)) record.amendedMs = amendedMs
+      if (this.#isHere(record) && judge(sides).isAmended) record.amendedMs = amendedMs
       const isOutdated =
         this.#recreated.delete(progress.key) || !isDeepStrictEqual({ ...record, parts: relation.key.parts }, progress)
       if (isOutdated) await writeProgress(request, record, relation.key)
@@ -255,13 +255,14 @@ export class Archives {
   }
 
   /** Shows the rows of Decree's state, and makes the totals agree. */
-  async #adopt({ sides, count, faults }: Inspection): Promise<void> {
+  async #adopt(inspection: Inspection): Promise<void> {
+    const { sides, count, faults } = inspection
     const { relation, own, progress, pending, isReplaced } = sides
-    const { step, isAhead, isBehind, isReverted, basis: found } = judge(sides)
+    const { step, isAhead, isReverted, basis: found } = judge(sides)
     const table = new ArchiveTable(this.#target, relation)
     const copies = new LastCopies(this.#source.bulkRequest, this.#target, relation)
-    const losses = faults.filter(isLoss)
-    if (isReplaced || losses.length > 0) await copies.keepViewRows(losses.length > 0)
+    const hasLoss = faults.some(isLoss)
+    if (isReplaced || hasLoss) await copies.keepViewRows(hasLoss)
     // After a fault, nothing that was prepared before it may leave Decree.
     const isDropped = pending !== undefined && step?.type !== 'settle' && (step === undefined || faults.length > 0)
     if (pending && (isDropped || isReplaced)) await table.copyAside(pending, isDropped ? '' : progress?.moved)
@@ -280,6 +281,22 @@ export class Archives {
     const arriving = step?.type === 'settle' ? newRecords(step.batch, step.progress.moved) : []
     if (count.changed > 0 && arriving.length > 0)
       await table.addDoubt(`the changes in SQL have missed the batch ${progress?.batch} of ${relation.name}`)
+    const isInDoubt = await this.#acceptLoss(inspection, copies, basis, before)
+    if (isReplaced || isInDoubt) await copies.keepLiveRows(isInDoubt, arriving)
+    if (isInDoubt)
+      for (const other of this.#layout.findForerunners(relation)) await copies.keepLiveRows(true, arriving, other)
+    await table.markCounted(basis)
+    // SQL may have changed the parts of a row, but not its key.
+    if (own.records + basis.records + faults.length > 0) await this.#layout.invalidate(relation.name, count.changed > 0)
+    this.#counted.add(relation.name)
+  }
+
+  /** Archives the old rows that a restored copy still has, and records the doubts. Returns whether a loss remains. */
+  async #acceptLoss({ sides, count, faults }: Inspection, copies: LastCopies, basis: Basis, before: number) {
+    const { relation } = sides
+    const { isAhead, isBehind } = judge(sides)
+    const table = new ArchiveTable(this.#target, relation)
+    const losses = faults.filter(isLoss)
     const rule = this.#ruleOf(relation)
     const salvages = losses.length > 0 && isBehind && rule !== undefined
     if (salvages) await copies.archive(`${timeOf(rule)} < ${before}`, basis.batch)
@@ -292,17 +309,7 @@ export class Archives {
     const reverted = salvages ? remaining.filter((fault) => !isLoss(fault)) : []
     for (const { text } of [...doubts, ...unmigrated, ...reverted]) await table.addDoubt(text)
     if (doubts.length > 0) await table.acceptLoss(basis, saved)
-    if (isReplaced || doubts.length > 0) await copies.keepLiveRows(doubts.length > 0, arriving)
-    // A restored schema may have the last copies under an earlier declaration, whose rows are about to be removed.
-    for (const other of this.#layout.relations.values()) {
-      const isEmptied = other.isRetired || this.#layout.unloaded.some(({ name }) => name === other.name)
-      if (doubts.length > 0 && isEmptied && other.name !== relation.name)
-        await copies.keepLiveRows(true, arriving, other)
-    }
-    await table.markCounted(basis)
-    // SQL may have changed the parts of a row, but not its key.
-    if (own.records + basis.records + faults.length > 0) await this.#layout.invalidate(relation.name, count.changed > 0)
-    this.#counted.add(relation.name)
+    return doubts.length > 0
   }
 
   #markAmended({ relation, progress, amendedMs = 0 }: RelationSides): Promise<void> {
@@ -332,6 +339,7 @@ export class Archives {
     const { raw, typed } = tablesOf(relation)
     const affected = `SELECT key FROM ${raw} UNION SELECT _key FROM ${typed} WHERE _problem IS NOT NULL`
     await this.#layout.refill(relation, (column) => `${column} IN (${affected})`)
+    await this.#read()
     await this.#writeNotices()
     return relation.isRetired ? { ...counts, live: null } : counts
   }
@@ -345,9 +353,9 @@ export class Archives {
     for (const { relation, foreign } of this.#sides)
       if (foreign?.records && !relation.isRetired)
         notices.push([relation.name, describeForeign(this.#layout.identity, foreign, relation, LACKS_THEM)])
-    for (const { relation, progress } of this.#sides) {
-      const isUnrecorded = (this.#layout.relation(relation.name).amendedMs ?? 0) > (progress?.amendedMs ?? 0)
-      if (isUnrecorded && progress?.database && !this.#isHere(progress) && this.#options.rules.length === 0)
+    for (const sides of this.#sides) {
+      const { relation, progress } = sides
+      if (judge(sides).isAmended && progress?.database && !this.#isHere(progress) && this.#options.rules.length === 0)
         notices.push([relation.name, `${progress.database.place} ${LACKS_AMENDMENTS}`])
     }
     for (const archive of this.#unknown) notices.push([archive.name, describeUnknown(archive)])

@@ -44,15 +44,19 @@ export class LastCopies {
       await this.#target.query(insert, [keys, live.map(({ key }) => key), batch])
   }
 
-  /** Keeps the copied records that neither Decree nor the archive has with their value, except for those `arriving` there. */
+  /**
+   * Keeps the copied records that neither Decree nor the archive has with their value, except for those `arriving` there.
+   * Of another relation, it keeps only the deleted records, because an update has not moved a record to the archived key.
+   */
   async keepLiveRows(
     isInDoubt: boolean,
     arriving: readonly { readonly key: string }[],
-    from = this.#relation,
+    other?: Relation,
   ): Promise<void> {
-    const { raw } = tablesOf(from)
+    const { raw } = tablesOf(other ?? this.#relation)
     const { archive } = tablesOf(this.#relation)
-    const rows = `SELECT key, parts, value FROM ${raw} r WHERE key = ANY($1) AND key <> ALL($3) AND value IS DISTINCT FROM $2::jsonb -> key
+    const isGone = other ? '$2::jsonb -> key IS NULL' : 'value IS DISTINCT FROM $2::jsonb -> key'
+    const rows = `SELECT key, parts, value FROM ${raw} r WHERE key = ANY($1) AND key <> ALL($3) AND ${isGone}
       AND NOT EXISTS (SELECT FROM ${archive} WHERE key = r.key AND value = r.value OFFSET 0)`
     for await (const { keys, live } of this.#pages(raw, 'true')) {
       const values = live.map(({ key, value }) => `${JSON.stringify(key)}:${jsonOfValue(value)}`)

@@ -14,6 +14,7 @@ import {
   describeLayoutChange,
   hasSameKeys,
   identifier,
+  isField,
   literal,
   matchRelations,
   narrowsParts,
@@ -179,6 +180,16 @@ export class Layout {
       ({ isArchived, key }) => isArchived && key.name === archive.name,
     )
     return isOwnedBy(this.identity, archive) && !isClaimed
+  }
+
+  /** Returns the relations whose records a migration may have moved to `heir`: they are being emptied, or have its fields. */
+  findForerunners(heir: Relation): readonly Relation[] {
+    const isShared = ({ origin }: Column) => heir.columns.some((each) => each.origin === origin)
+    return [...this.relations.values()].filter(({ name, isRetired, isArchived, columns }) => {
+      const fields = columns.filter(isField)
+      const isAlike = !isArchived && fields.length > 0 && fields.every(isShared)
+      return name !== heir.name && (isRetired || isAlike || this.unloaded.some((each) => each.name === name))
+    })
   }
 
   /** Whether `complete` will compute all rows of the view again. */

@@ -52,6 +52,8 @@ export interface Verdict {
   readonly isBehind: boolean
   /** Whether a restore of PostgreSQL has undone an erasure or a change in SQL. */
   readonly isReverted: boolean
+  /** Whether the schema has an erasure or a change in SQL that Decree has not recorded. */
+  readonly isAmended: boolean
   /** Whether the totals agree, and can stand for the rows. Otherwise only `findFaults` can decide. */
   readonly isTrusted: boolean
 }
@@ -68,18 +70,19 @@ export function judge(sides: Sides): Verdict {
   const basis = isAhead ? { ...own, moved: '' } : step ? { ...step.batch.from, moved: '' } : known
   const isBehind = isAhead || (!step && !hasBatch(own, basis.batch))
   const isReverted = (progress?.amendedMs ?? 0) > amendedMs
+  const isAmended = (progress?.amendedMs ?? 0) < amendedMs
   const isTrusted = isCounted && !isReplaced && !isAhead && !isUnexplained && !isReverted && hasSameTotals(own, basis)
-  return { step, isAhead, basis, isBehind, isReverted, isTrusted }
+  return { step, isAhead, basis, isBehind, isReverted, isAmended, isTrusted }
 }
 
 /** `count` must be that of the verdict's basis. */
 export function findFaults(name: string, sides: Sides, count: Count): readonly Fault[] {
-  const { basis, isAhead, isBehind, isReverted } = judge(sides)
+  const { basis, isAhead, isBehind, isReverted, isAmended } = judge(sides)
   const faults: Fault[] = []
   const add = (acceptance: Fault['acceptance'], text: string) =>
     faults.push({ acceptance, text: `the archive of ${name} ${text}` })
   const missing = basis.records - count.records
-  const hint = isBehind && sides.own.batch === 0 ? ' (a second mirror needs another --schema)' : ''
+  const hint = isBehind && sides.own.batch === 0 ? ' (if this is a second mirror, give it another --schema)' : ''
   if (count.changed > 0)
     add(
       'changes',
@@ -90,7 +93,7 @@ export function findFaults(name: string, sides: Sides, count: Count): readonly F
       'changes',
       `lacks erasures or changes in SQL, the last from ${formatIsoSeconds(sides.progress?.amendedMs ?? 0)} (repeat them)`,
     )
-  if (sides.isReplaced && sides.progress && (sides.amendedMs ?? 0) > (sides.progress.amendedMs ?? 0))
+  if (sides.isReplaced && sides.progress && isAmended)
     add(
       'changes',
       'has erasures or changes in SQL that are newer than this store (repeat them in Decree, or undo them)',
