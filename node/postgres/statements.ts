@@ -105,7 +105,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   const snapshot = ['xmin', 'xmax']
     .map((bound) => `(base + pg_snapshot_${bound}(pg_current_snapshot())::text::int8) * ${revisions} AS ${bound}`)
     .join(', ')
-  const database = '(SELECT oid FROM pg_database WHERE datname = current_database())'
+  const place = `(SELECT oid FROM pg_database WHERE datname = current_database()) || '/' || ${literal(entries)}::regclass::oid`
   const due = (condition: string) =>
     prepared(`SELECT key, expires, octet_length(value) AS bytes FROM ${entries}
       WHERE expires BETWEEN $1::int8 AND $2::int8 AND ${condition} ORDER BY expires LIMIT $3::int8`)
@@ -161,7 +161,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * - `next`: the first revision of the next transaction.
      * - `started`: when the server started.
      * - `recorded`: the value of the latest `recordTimeline`, or null.
-     * - `writer`: the database and the transaction that have written that row. Both change if a dump is restored.
+     * - `writer`: the oids of the database and of `entries`, and that row's transaction. Restoring a dump changes them.
      */
     counter: prepared(`SELECT greatest(
         (SELECT max(revision) FROM ${entries}),
@@ -169,14 +169,14 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           WHERE id >= 's'::bytea AND id < 't'::bytea), $1::int8) AS used,
         (base + pg_snapshot_xmax(pg_current_snapshot())::text::int8) * ${revisions} AS next,
         (SELECT encode(record, 'escape') FROM ${sessions} WHERE id = 't'::bytea) AS recorded,
-        (SELECT ${database} || '/' || xmin FROM ${sessions} WHERE id = 't'::bytea) AS writer,
+        (SELECT ${place} || '/' || xmin FROM ${sessions} WHERE id = 't'::bytea) AS writer,
         extract(epoch FROM pg_postmaster_start_time())::text AS started FROM ${meta}`),
     /** Identifies the server's history. The result changes when a standby is promoted, but not at a restart. */
     timeline: `SELECT system_identifier || '/' || left(pg_walfile_name(pg_current_wal_lsn()), 8) AS timeline
       FROM pg_control_system()`,
     /** Stores `$1` and its own `writer` in a lasting row among the sessions. Version 0.9.0 reads the first two fields. */
     recordTimeline: prepared(`INSERT INTO ${sessions} (id, record, changed)
-      VALUES ('t', convert_to($1::text || ' ' || ${database} || '/' || pg_current_xact_id()::xid, 'UTF8'), ${Number.MAX_SAFE_INTEGER})
+      VALUES ('t', convert_to($1::text || ' ' || ${place} || '/' || pg_current_xact_id()::xid, 'UTF8'), ${Number.MAX_SAFE_INTEGER})
       ON CONFLICT (id) DO UPDATE SET record = excluded.record`),
     /** Begins a transaction that waits for other such transactions, and then sees their writes. */
     beginRaising: ['BEGIN ISOLATION LEVEL READ COMMITTED', `SELECT pg_advisory_xact_lock(${SCHEMA_LOCK_KEY})`],

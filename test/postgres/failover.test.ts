@@ -49,7 +49,7 @@ test.each([
   expect(await firstBatch(first, lost.revision), 'a watch that moves to a new process').toMatchObject(reloaded)
 })
 
-test.each(['dump', 'disk snapshot'])(
+test.each(['dump', 'dump of the entries', 'disk snapshot'])(
   'a watch reloads after a %s has been restored on the same server',
   async (kind) => {
     await using server = await PostgresServer.start()
@@ -64,10 +64,10 @@ test.each(['dump', 'disk snapshot'])(
       await server.start()
     }
     await write('open')
-    const dump = server.dump('--schema', 'decree')
-    if (kind !== 'dump') await whileStopped('cp -a "$0" "$0.old"')
+    const dump = server.dump('--clean', kind === 'dump' ? '--schema=decree' : '--table=decree.entries')
+    if (kind === 'disk snapshot') await whileStopped('cp -a "$0" "$0.old"')
     const lost = await write('paid')
-    if (kind === 'dump') server.query(`DROP SCHEMA decree CASCADE; ${dump}`)
+    if (kind !== 'disk snapshot') server.query(dump)
     else await whileStopped('rm -r "$0" && mv "$0.old" "$0"')
     server.query(OTHER_TRANSACTIONS)
     await using db = await connectPostgres(server.url(), PATIENT)
