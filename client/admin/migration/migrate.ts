@@ -121,6 +121,7 @@ interface Inspection {
 }
 
 const ACCEPT = 'To migrate anyway, use migrate --yes, or the option allowUnreadable.'
+const UNCHECKED = 'the records cannot be checked against the deployed modules, and archived records may stay unmigrated'
 const UNREADABLE_EXAMPLES_MAX = 10
 const TIMEOUT_MS = 60_000
 const SHOWN_WRITES_MAX = 20
@@ -158,8 +159,7 @@ export function createMigrator(
           const driver = new BulkDriver(cluster && leaderCallCounter(cluster))
           const waiting = { timeoutMs: timeoutMs ?? TIMEOUT_MS, signal }
           const readers = await fetchReaders(modules, waiting)
-          if (readers instanceof DecreeError && isGuarded)
-            throw invalid(`the records cannot be checked against the deployed modules: ${readers.message}\n${ACCEPT}`)
+          if (readers instanceof DecreeError && isGuarded) throw invalid(`${UNCHECKED}: ${readers.message}\n${ACCEPT}`)
           const request: Request = (each) => createRequester(session)(each, waiting)
           const readArchives = async () =>
             program.canWrite && !options.allowPartial
