@@ -216,6 +216,27 @@ test.each([
   expect(postgres.query(`TABLE ${module}.n`)).toBe('1')
 })
 
+test.each([
+  { module: 'omitted', change: '', columns: 'tax', stops: true },
+  { module: 'converted', change: 'ALTER fee TYPE numeric USING fee / 10.0', columns: 'fee, tax', stops: true },
+  { module: 'readded', change: 'DROP fee, ADD fee bigint', columns: 'fee, tax', stops: false },
+])('a view that SQL has created again shows no wrong value: $module', async ({ module, change, columns, stops }) => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy(module, `key n("${module}"): {fee: int, tax: int};`)
+  await db.put(module, { fee: 20, tax: 3 })
+  await mirrors.onceHere(module)
+  postgres.query(`SET search_path = ${module}; DROP VIEW n; ${change && `ALTER TABLE _typed_n ${change}`};
+    CREATE VIEW n AS SELECT ${columns} FROM _typed_n WHERE '_raw_n'::regclass IS NOT NULL`)
+  if (change === '') await deploy(module, `key n("${module}"): {fee: int, tax: int, note: string?};`)
+  const { status, stderr } = await mirrors.onceHere(module)
+  expect([status, stderr.includes('drop or rename it')]).toEqual([stops ? 1 : 0, stops])
+  if (stops) {
+    postgres.query(`DROP VIEW ${module}.n`)
+    await mirrors.onceHere(module)
+  }
+  expect(postgres.query(`SELECT fee, tax FROM ${module}.n`)).toBe('20|3')
+})
+
 test("a reload does not cascade to the user's tables", async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy('noted', 'key n("noted"): int;')

@@ -82,7 +82,7 @@ export class Layout {
   #existing = new Map<string, string | null>()
   /** A hash of the query of `_problems`. */
   #problems: string | null = null
-  /** By name, the oids of the relations' tables when the layout was opened. */
+  /** By name, the oids of the relations' tables and views. */
   #oids: Record<string, number> = {}
   #dueMs = 0
 
@@ -153,8 +153,9 @@ export class Layout {
     this.#existing = new Map(names.map(({ name, options }) => [name, options]))
     // A restore may have omitted the data of some tables, or may have replaced only some.
     await this.#readPlaces()
-    const isRestored = (relation: Relation) =>
-      this.#placeOf(relation).some((each) => relation.place?.includes(each) === false)
+    const hasNew = (relation: Relation, names: readonly string[]) =>
+      this.#placeOf(names).some((each) => relation.place?.includes(each) === false)
+    const isRestored = (relation: Relation) => hasNew(relation, placedTables(relation))
     if (stored.some(isRestored)) await requestReload(this.#target, true)
     const [state] = await this.#target.query<{ problems: string | null; rebuild: boolean }>(
       'SELECT problems, rebuild FROM _decree_mirror FOR UPDATE',
@@ -170,7 +171,9 @@ export class Layout {
     return checked.map(inheritPartNames).map(({ relation, names }) => {
       if (names.size > 0) this.formerParts.set(relation.name, names)
       if (isReordering(names)) this.changes.push({ acceptance: 'layout', text: describeReordering(relation) })
-      return state?.rebuild ? { ...relation, filled: '', ...(isRestored(relation) && { shown: '' }) } : relation
+      // SQL must drop the view in order to drop or convert a column.
+      const isStale = state?.rebuild || hasNew(relation, [relation.name])
+      return isStale ? { ...relation, filled: '', ...(isRestored(relation) && { shown: '' }) } : relation
     })
   }
 
@@ -265,14 +268,13 @@ export class Layout {
     // Dropping the view is the user's way to remove the columns of earlier versions.
     const isKept = ({ isDeclared }: Column) => isDeclared || isRetired || this.#existing.has(name)
     const kept = { ...relation, columns: relation.columns.filter(isKept) }
-    // SQL cannot drop or convert a column without dropping the view.
     const isIntact = this.#has('raw', kept) && this.#has('typed', kept) && this.#existing.has(name)
     const filled = old === undefined ? fillingOf(kept) : isIntact ? old.filled : undefined
     // The view follows a typed table that was renamed or moved, so it must be defined again for the new one.
     const result = { ...kept, filled: filled ?? '', ...(!isIntact && { shown: '' }) }
     this.relations.set(name, result)
     if (old !== undefined && this.#has('typed', old)) {
-      if (!this.#existing.has(name)) await this.#restoreColumns(old)
+      await this.#restoreColumns(old)
       const dropped = relation.columns.filter((column) => !isKept(column))
       const statements = [
         ...alterColumns(old, relation.columns),
@@ -292,7 +294,7 @@ export class Layout {
     await this.#createTables(result)
   }
 
-  /** Brings back the columns that SQL has dropped or converted, which it cannot do without dropping the view. */
+  /** Brings back the columns that SQL has dropped or converted. */
   async #restoreColumns(relation: Relation): Promise<void> {
     const { typed } = tablesOf(relation)
     const changed = await this.#target.query<{ statement: string }>(
@@ -302,6 +304,7 @@ export class Layout {
         WHERE atttypid IS DISTINCT FROM type::regtype`,
       [typed, relation.columns.map(columnName), relation.columns.map(({ type }) => type)],
     )
+    if (changed.length > 0 && this.#existing.has(relation.name)) throw this.#foreignView(relation)
     for (const { statement } of changed)
       await this.#target.query(`ALTER TABLE ${typed} ${statement}`, [], WHOLE_TABLE_MS_MAX)
   }
@@ -379,6 +382,8 @@ export class Layout {
       const replacement = await this.#defineView(relation.name, viewQuery(relation), relation.shown)
       if (replacement.length > 0) changes.push(...(await this.#renameViewColumns(relation)), ...replacement)
     }
+    // This adds the new views. The earlier oids stay, so that `checkPlaces` still notices a replacement.
+    this.#oids = { ...(await readPlace(this.#target)).oids, ...this.#oids }
     if (changes.length === 0 || (await this.#tryToAlter(changes))) {
       for (const relation of ready)
         this.relations.set(relation.name, { ...relation, shown: hashOf(viewQuery(relation)) })
@@ -419,16 +424,25 @@ export class Layout {
     return []
   }
 
-  async #renameViewColumns({ name, columns }: Relation): Promise<string[]> {
+  /** The user's views follow a column's position, so only a column that another type has replaced may get a new name. */
+  async #renameViewColumns(relation: Relation): Promise<string[]> {
+    const { name, columns } = relation
     const shown = await this.#target.query<{ attname: string }>(
       'SELECT attname FROM pg_attribute WHERE attrelid = $1::regclass AND attnum > 0 ORDER BY attnum',
       [identifier(name)],
     )
     return shown.flatMap(({ attname }, at) => {
-      const wanted = columns[at]?.name ?? attname
-      const rename = `ALTER VIEW ${identifier(name)} RENAME ${identifier(attname)} TO ${identifier(wanted)}`
-      return wanted === attname ? [] : rename
+      const wanted = columns[at]
+      if (wanted?.name === attname) return []
+      if (wanted === undefined || wanted.origin !== undefined) throw this.#foreignView(relation)
+      return `ALTER VIEW ${identifier(name)} RENAME ${identifier(attname)} TO ${identifier(wanted.name)}`
     })
+  }
+
+  #foreignView({ name }: Relation): Refusal {
+    return new Refusal(
+      `the view ${name} of ${this.#target.subject} has other columns than the mirror's; drop or rename it, and run the mirror again`,
+    )
   }
 
   /** Adds, renames and removes the columns of typed tables, and commits. Call this just after a commit. */
@@ -456,26 +470,30 @@ export class Layout {
     this.#oids = oids
   }
 
-  #placeOf(relation: Relation) {
-    return [this.database, ...placedTables(relation).flatMap((table) => this.#oids[table] ?? [])]
+  #placeOf(names: readonly string[]) {
+    return [this.database, ...names.flatMap((name) => this.#oids[name] ?? [])]
   }
 
-  /** Throws if a table has been replaced, because the new one may lack changes or its trigger. The next `Layout` restores both. */
+  /** Throws if a table or view has been replaced, because changes or a trigger may be missing. The next `Layout` repairs that. */
   async checkPlaces(): Promise<void> {
     const names = [...this.relations.values()].flatMap((each) => [
       ...placedTables(each),
       tableName('archive', each.name),
+      each.name,
     ])
     const [replaced] = await this.#target.query<{ name: string }>(
       'SELECT name FROM unnest($1::text[], $2::oid[]) t (name, id) WHERE to_regclass(quote_ident(name)) <> id',
       [names, names.map((name) => this.#oids[name])],
     )
-    if (replaced !== undefined) throw new DecreeError('unreachable', `the table ${replaced.name} has been replaced`)
+    if (replaced !== undefined) throw new DecreeError('unreachable', `${replaced.name} has been replaced in SQL`)
   }
 
   async #save(): Promise<void> {
     const relations = JSON.stringify(
-      Array.from(this.relations.values(), (each) => ({ ...each, place: this.#placeOf(each) })),
+      Array.from(this.relations.values(), (each) => ({
+        ...each,
+        place: this.#placeOf([...placedTables(each), each.name]),
+      })),
     )
     await this.#target.query('UPDATE _decree_mirror SET relations = $1, problems = $2', [relations, this.#problems])
   }

@@ -205,7 +205,7 @@ export async function checkTables(target: Target, relations: readonly Relation[]
 }
 
 /**
- * Identifies the `database`, which its standbys share, and lists the oids of the schema's tables, which a restore from a dump
+ * Identifies the `database`, which its standbys share, and lists the oids of the schema's tables and views, which a restore from a dump
  * changes. Each new server assigns the same oids, so they are not enough.
  */
 export async function readPlace(target: Target): Promise<{ database: string; oids: Record<string, number> }> {
@@ -213,7 +213,7 @@ export async function readPlace(target: Target): Promise<{ database: string; oid
   const server = rights.length > 0 ? '(pg_control_system()).system_identifier' : 'NULL'
   const [place] = await target.query<{ database: string; oids: Record<string, number> }>(
     `SELECT concat_ws('/', ${server}, current_database()) AS database, json_object_agg(relname, oid::int8) AS oids FROM pg_class
-      WHERE relnamespace = (SELECT oid FROM pg_namespace WHERE nspname = $1) AND relkind = 'r'`,
+      WHERE relnamespace = (SELECT oid FROM pg_namespace WHERE nspname = $1) AND relkind IN ('r', 'v')`,
     [target.schema],
   )
   return place ?? { database: '', oids: {} }
