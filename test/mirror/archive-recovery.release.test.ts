@@ -165,7 +165,9 @@ test('a record that is archived under two layouts is reported until one row is e
   await mirrors.once('twins', ...RULE, '--accept-layout')
   postgres.query(`UPDATE twins._archive_entry SET parts = parts || '{"cur": "EUR"}'`)
   expect((await mirrors.once('twins', '--accept-changes')).stdout).toContain('except for 2 records')
-  const erased = await mirrors.once('twins', '--erase', 'entry', '--where', `key LIKE '%EUR%'`, '--yes')
+  const erase = (condition: string) => mirrors.once('twins', '--erase', 'entry', '--where', condition, '--yes')
+  expect(await erase(`key LIKE '%EUR%'`)).toMatchObject(failure('has keys of an earlier layout'))
+  const erased = await erase(`stored_key LIKE '%EUR%' AND parts ->> 'key' IS NULL`)
   expect([erased.status, postgres.query('SELECT count(*) FROM twins.entry')]).toEqual([0, '1'])
 })
 

@@ -51,3 +51,12 @@ export function checkLocation(
   const text = `the archive of ${relation.name} may be in another database or schema; it was in ${progress.database.place} (do not continue in a copy)`
   return [{ acceptance: 'database', text }]
 }
+
+/** Archived rows keep their keys, so a pattern for the current layout would miss older rows, or match the wrong ones. */
+export function rejectKeyCondition({ relation, progress }: RelationSides, condition: string): void {
+  const hasOtherLayouts = progress?.earlier?.some((each) => !hasSameLayout(each, relation.key))
+  if (hasOtherLayouts && /\bkey\b/i.test(condition.replace(/'[^']*'/g, '')))
+    throw new Refusal(
+      `the archive of ${relation.name} has keys of an earlier layout; use parts in the condition, or stored_key for the key under which a row was archived`,
+    )
+}

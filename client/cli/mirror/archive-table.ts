@@ -184,7 +184,7 @@ export class ArchiveTable {
   async erase(condition: string, own: Totals): Promise<Erasure> {
     const { raw, typed, archive } = this.#tables
     const matches = (table: string) => `ctid IN (SELECT _row FROM
-      (SELECT ctid AS _row, key, parts, value AS stored, ${valueWithDefaults(this.#relation)} AS value FROM ${table}) rows
+      (SELECT ctid AS _row, key, key AS stored_key, parts, value AS stored, ${valueWithDefaults(this.#relation)} AS value FROM ${table}) rows
       WHERE (${condition}\n))`
     const aside = matches('_set_aside WHERE relation = $1')
     const [counts] = await this.#run<Erasure>(

@@ -3,7 +3,7 @@ import { ARCHIVES_PREFIX } from '../../../proto/wire/modules.ts'
 import { type ArchiveRecord, lacksLayout, writeNewLayouts } from '../../admin/modules/archives.ts'
 import { DecreeError } from '../../errors.ts'
 import { key } from '../../key.ts'
-import { checkLayout, checkLocation, rejectSecondArchive } from './archive-identity.ts'
+import { checkLayout, checkLocation, rejectKeyCondition, rejectSecondArchive } from './archive-identity.ts'
 import { deleteBatch, writeProgress } from './archive-progress.ts'
 import { type Rule, timeOf } from './archive-rules.ts'
 import { describeForeign, describeUnknown, type RelationSides, readSides } from './archive-sides.ts'
@@ -332,6 +332,7 @@ export class Archives {
     const [elsewhere] = checkLocation(this.#sidesOf(relation), this.#database)
     if (elsewhere && !this.#options.accepted.includes('database'))
       throw new Refusal(`${elsewhere.text}; correct the URL, or to erase here, add --accept-database`)
+    rejectKeyCondition(this.#sidesOf(relation), condition)
     // The view keeps a record whose archived row was changed or deleted without the trigger.
     await this.#inspectAll([], false, relation)
     const counts = await new ArchiveTable(this.#target, relation).erase(condition, this.#sidesOf(relation).own)
