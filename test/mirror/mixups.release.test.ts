@@ -364,6 +364,9 @@ test('a prefix restore asks before it brings back an erased record', async () =>
   await admin.backup(after)
   const command = [process.execPath, CLIENT, '--server-ip', cluster.addresses.join(), 'restore', before, 'revived/']
   expect(await runCommand(command)).toMatchObject({ status: 1, stderr: expect.stringMatching(/newer than.*--yes/s) })
+  await expect(admin.restorePrefix(before, key('revived', 2), { exact: true })).rejects.toThrow(
+    /no entries.*newer than/,
+  )
   expect(await admin.restorePrefix(after, 'revived/')).toMatchObject({ saved: 1 })
   expect(await admin.restorePrefix(before, 'unrelated/')).toMatchObject({ saved: 0 })
   expect(await db.count('revived/')).toBe(1)

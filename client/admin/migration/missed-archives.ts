@@ -3,7 +3,7 @@ import { parseExactKey } from '../../../lang/key-parts.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
 import type { Request } from '../../program/requests.ts'
 import { AdminRejection } from '../leader-client.ts'
-import { type ArchiveRecord, ignoreDenial, overlapsPrefix, readArchives } from '../modules/archives.ts'
+import { type ArchiveRecord, ignoreDenial, namesOf, overlapsPrefix, readArchives } from '../modules/archives.ts'
 import type { Readers } from './readability.ts'
 
 /**
@@ -31,7 +31,7 @@ export function rejectArchivedRange(
 ): void {
   const words = new Set([prefix, ...strings].flatMap((text) => [text, ...text.split('/')]))
   const isSpelled = ({ parts }: ArchiveRecord) => parts?.every((part) => typeof part !== 'string' || words.has(part))
-  reject(archives.find((archive) => overlapsPrefix(archive, prefix) || isSpelled(archive)))
+  reject(archives.filter((archive) => overlapsPrefix(archive, prefix) || isSpelled(archive)))
 }
 
 /** Throws if an archive takes records that have the layout of the key. */
@@ -39,12 +39,12 @@ export function rejectArchivedKey(archives: readonly ArchiveRecord[], key: strin
   if (archives.length === 0) return
   const number = { type: { kind: 'int' } } as const
   const own = { parts: (parseExactKey(key) ?? []).map((part) => (typeof part === 'string' ? part : number)) }
-  reject(archives.find(({ parts }) => parts !== undefined && canBeSameKey({ parts }, own)))
+  reject(archives.filter(({ parts }) => parts !== undefined && canBeSameKey({ parts }, own)))
 }
 
-function reject(archive: ArchiveRecord | undefined): void {
-  if (archive === undefined) return
+function reject(archives: readonly ArchiveRecord[]): void {
+  if (archives.length === 0) return
   throw new AdminRejection(
-    `the migration does not reach the records in the archive of ${archive.module}.${archive.name}\nPause archiving until you have also migrated those records in SQL (see docs/archive.md), and use migrate --allow-partial, or the option allowPartial.`,
+    `the migration does not reach the records in the archive of ${namesOf(archives)}\nPause archiving until you have also migrated those records in SQL (see docs/archive.md), and use migrate --allow-partial, or the option allowPartial.`,
   )
 }

@@ -72,6 +72,11 @@ export async function readArchives(request: Request) {
   return { archives, nowMs: now }
 }
 
+/** Returns the names of archives for a message, each once. */
+export function namesOf(archives: readonly ArchiveRecord[]): string {
+  return [...new Set(archives.map(({ module, name }) => `${module}.${name}`))].join(' and ')
+}
+
 /** Rethrows any error but a token's lack of rights. */
 export function ignoreDenial(error: unknown): undefined {
   if (DecreeError.from(error).code !== 'not_allowed') throw error

@@ -6,7 +6,7 @@ import { programOf, type Request, stateOf } from '../../program/requests.ts'
 import { liveEntriesOf } from '../backup/entries.ts'
 import type { BackupFile } from '../backup/reader.ts'
 import { openBackupAt, type RecoveryPoint } from '../backup/recovery.ts'
-import { ignoreDenial, overlapsPrefix, readArchives } from '../modules/archives.ts'
+import { ignoreDenial, namesOf, overlapsPrefix, readArchives } from '../modules/archives.ts'
 import { type ReportOnExit, readRevision, trackChange } from '../partial-change.ts'
 import { entriesText } from '../words.ts'
 import { type ComparedKey, comparePrefix, createClusterClock, type Difference } from './differences.ts'
@@ -103,8 +103,13 @@ export async function restorePrefixFrom(
     use(async (programs) => {
       if (options.check) return restorePrefix(programs, backup, prefix, options, options.onProgress)
       if (options.exact) await protectArchives(programs, backup, prefix)
-      if (options.exact) await confirmSuspiciousBackup(programs, backup, prefix, options)
-      await confirmOlderThanArchive(programs, backup, prefix, options)
+      const warnings = [
+        options.exact && (await describeSuspiciousBackup(programs, backup, prefix)),
+        await describeNewerArchives(programs, backup, prefix),
+      ]
+      // One answer accepts everything, so the question must contain all warnings.
+      const warning = warnings.filter(Boolean).join(' ')
+      if (warning !== '' && !(await options.confirm?.(warning))) throw invalid(warning)
       revisionBefore = await readRevision(programs.request)
       const onWritten = (changed: number) => record({ changed, revisionBefore })
       onWritten(0)
@@ -127,44 +132,37 @@ async function protectArchives(programs: BulkRunner, backup: BackupFile, prefix:
 }
 
 /** Such a backup brings back erased or unmigrated records, which the mirror would archive again. */
-async function confirmOlderThanArchive(
+async function describeNewerArchives(
   { request }: BulkRunner,
   { head }: BackupFile,
   prefix: string,
-  { confirm }: PrefixMode,
-): Promise<void> {
+): Promise<string | undefined> {
   const { archives = [] } = (await readArchives(request).catch(ignoreDenial)) ?? {}
   const savedMs = head.timeMs + (head.timeAheadMs ?? 0)
-  const newer = archives.find((each) => overlapsPrefix(each, prefix) && (each.amendedMs ?? 0) > savedMs)
-  if (newer === undefined) return
-  const warning = `The archive of ${newer.module}.${newer.name} has erasures or changes in SQL that are newer than the backup. Pause archiving until you have repeated them in Decree, or undone them.`
-  if (!(await confirm?.(warning))) throw invalid(warning)
+  const newer = archives.filter((each) => overlapsPrefix(each, prefix) && (each.amendedMs ?? 0) > savedMs)
+  if (newer.length === 0) return undefined
+  return `The archive of ${namesOf(newer)} has erasures or changes in SQL that are newer than the backup. Pause archiving until you have repeated them in Decree, or undone them.`
 }
 
-/**
- * Guards against an exact restore from the wrong backup, which would destroy data. Throws if the backup looks wrong and
- * entries are at risk, unless the caller approves (see `PrefixMode.confirm`).
- */
-async function confirmSuspiciousBackup(
+/** An exact restore from the wrong backup would destroy data. Returns a warning if the backup looks wrong and entries are at risk. */
+async function describeSuspiciousBackup(
   programs: BulkRunner,
   backup: BackupFile,
   prefix: string,
-  { confirm }: PrefixMode,
-): Promise<void> {
+): Promise<string | undefined> {
   const entries = liveEntriesOf(backup, prefix)
   const isEmpty = (await entries.next()).done === true
   await entries.return()
   const isForeign = programs.cluster !== undefined && programs.cluster !== backup.head.cluster
-  if (!isEmpty && !isForeign) return
+  if (!isEmpty && !isForeign) return undefined
   const { different, added } = await restorePrefix(programs, backup, prefix, { check: true })
-  if (different + added === 0) return
+  if (different + added === 0) return undefined
   const warnings = [
     ...(isForeign ? ['is from a different cluster'] : []),
     ...(isEmpty ? ['contains no entries with this prefix'] : []),
   ]
   const effect = `This deletes ${entriesText(added)} of ${quoted(prefix)}${different > 0 ? ` and replaces ${entriesText(different)}` : ''}`
-  const warning = `${effect}, but the backup ${warnings.join(' and ')}.`
-  if (!(await confirm?.(warning))) throw invalid(warning)
+  return `${effect}, but the backup ${warnings.join(' and ')}.`
 }
 
 /** `onProgress` is called each time this many entries have been compared. */
