@@ -69,9 +69,9 @@ export function inheritPartNames(relation: Relation) {
   return { relation: { ...relation, key: { ...relation.key, parts }, hasOldKeys }, names }
 }
 
-/** Whether a name has moved to another place. No row shows whether it was archived before or after that. */
-export const isReordering = (names: ReadonlyMap<string, string>) => [...names.values()].some((name) => names.has(name))
+/** Whether parts may have changed places, perhaps under new names. No row shows whether it was archived before or after that. */
+export const isReordering = (names: ReadonlyMap<string, string>) => names.size > 1
 
 export function describeReordering({ name }: Relation): string {
-  return `the parts of ${name} were reordered under version 0.9.0, so the records that were archived before that may have exchanged parts`
+  return `the parts of ${name} were reordered or renamed under version 0.9.0, so the records that were archived before that may have exchanged parts`
 }
