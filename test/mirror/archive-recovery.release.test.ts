@@ -41,9 +41,21 @@ test('rows that the operator inserts again repair a restored archive, and an acc
   expect(postgres.query(kept), "the view's rows").toBe('8|EUR|1700000000000')
   postgres.query('UPDATE again._archives SET doubt = NULL')
   expect(await mirrors.once('again')).toMatchObject({ status: 5, stdout: expect.stringContaining('_set_aside') })
-  postgres.query('DELETE FROM again._set_aside WHERE batch IS NULL')
+  postgres.query('UPDATE again._set_aside SET batch = 0 WHERE batch IS NULL')
   expect(await mirrors.once('again')).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT count(*) FROM again.entry')).toBe('0')
+})
+
+test("an accepted loss keeps the view's copy of an archived record whose key is in use again", async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('shadowed', entryOf('shadowed'))
+  await book('shadowed', 0, 1)
+  await mirrors.once('shadowed', ...RULE)
+  await db.put(key('shadowed', 'EUR', 0), { at: 7 })
+  await mirrors.once('shadowed')
+  postgres.query('TRUNCATE shadowed._archive_entry')
+  await mirrors.once('shadowed', '--accept-loss')
+  expect(postgres.query(`SELECT at, value ->> 'at' FROM shadowed.entry, shadowed._set_aside`)).toBe('7|1700000000000')
 })
 
 test("a restore that has duplicated rows, because a user's view kept their table, stops the mirror", async () => {
@@ -342,6 +354,12 @@ test('an erasure does not succeed while the view or _set_aside keeps the record'
     status: 5,
     stdout: expect.stringContaining('_set_aside still has 1 row'),
   })
+  postgres.query(`UPDATE traces._set_aside SET value = '{"owner": "ann"}' WHERE parts ->> 'id' = '2'`)
+  expect(await erase(`value ->> 'holder' = 'ann'`), 'a row of another version').toMatchObject({
+    status: 5,
+    stdout: expect.stringContaining('_set_aside still has 1 row'),
+  })
+  expect(await erase(`'ann' IN (value ->> 'holder', value ->> 'owner')`)).toMatchObject({ status: 0 })
   postgres.query(`SET session_replication_role = replica; DELETE FROM traces._archive_entry WHERE parts ->> 'id' = '1'`)
   expect(await erase(`parts ->> 'id' = '1'`)).toMatchObject(failure('lacks 1 record'))
 })
@@ -656,7 +674,7 @@ test('parts that were reordered under 0.9.0 need consent, and stay in doubt unti
   postgres.query(`UPDATE swap._decree_mirror SET relations = jsonb_set(jsonb_set(relations::jsonb,
     '{0,columns,0,json}', relations::jsonb #> '{0,columns,1,json}'), '{0,columns,1,json}', relations::jsonb #> '{0,columns,0,json}')`)
   await db.run('put "swap/shop/bob" {at: 1700000000000};')
-  expect(await mirrors.once('swap', ...RULE)).toMatchObject(failure('were reordered under version 0.9.0'))
+  expect(await mirrors.once('swap', ...RULE)).toMatchObject(failure('were reordered or renamed under version 0.9.0'))
   expect(await mirrors.once('swap', ...RULE, '--accept-layout')).toMatchObject({ status: 5 })
   expect(await mirrors.once('swap')).toMatchObject({ status: 5, stdout: expect.stringContaining('exchanged parts') })
   postgres.query(`UPDATE swap._archive_entry SET parts = jsonb_build_object('payer', parts -> 'payee', 'payee', parts -> 'payer')

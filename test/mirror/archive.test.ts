@@ -176,6 +176,9 @@ test('an archive needs rights and consent for indexes, deploy guards it, and ano
   expect(blind, 'a token that cannot see owned keys').toMatchObject(failure('--read ""'))
   const done = await archive(limited, '--accept-partial-indexes')
   expect(done).toMatchObject({ status: 0, stdout: expect.stringContaining('1 record archived') })
+  writeFileSync(tokenFile, (await tokens.add({ name: 'reader', read: [''] })).secret)
+  const erased = await mirrors.once(path, '--erase', 'entry', '--where', 'true', '--yes', '--token-file', tokenFile)
+  expect(erased, 'a token that cannot record the erasure').toMatchObject(failure('--write'))
 
   const counted = moduleOf('counts', `${entryOf('e')} index all of entry(at) count();`)
   await expect(modules.deploy(counted)).rejects.toThrow('--allow-partial-indexes')

@@ -388,7 +388,9 @@ class Operator {
     await this.#sync()
     if (!wasComplete) return
     expect(this.#rowsIn(VIEW), 'the rows after the loss of the key').toEqual(this.#expectedRows())
-    this.#postgres.query('UPDATE ledger._archives SET doubt = NULL; DELETE FROM ledger._set_aside WHERE batch IS NULL')
+    this.#postgres.query(
+      'UPDATE ledger._archives SET doubt = NULL; UPDATE ledger._set_aside SET batch = 0 WHERE batch IS NULL',
+    )
   }
 
   #hasPendingBatch(): boolean {

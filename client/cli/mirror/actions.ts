@@ -35,7 +35,7 @@ export async function runMirror(options: MirrorOptions): Promise<CommandResult> 
     const others = [...status.others, ...(erasure.live === 0 ? [] : [left])]
     if (erasure.setAside > 0)
       others.push(
-        `_set_aside still has ${countText(erasure.setAside, 'row')} with an erased key but other values; erase such rows with another condition`,
+        `_set_aside still has ${countText(erasure.setAside, 'row')} with an erased key, or with undeclared fields instead of those in the condition; erase such rows with another condition`,
       )
     const erased = `${countText(erasure.erased, 'archived record')} erased; ${text}`
     return withProblems(erased, schema, { ...status, others }, erasure)

@@ -1,7 +1,7 @@
 import type { ArchiveRecord, Totals } from '../../admin/modules/archives.ts'
 import { describeReordering, isReordering } from './inherit.ts'
 import { literal, type Relation } from './relations.ts'
-import { CURRENT_HASH, rowHash, tablesOf, valueWithDefaults } from './statements.ts'
+import { CURRENT_HASH, hasUndeclaredFields, rowHash, tablesOf, valueWithDefaults } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 import { type Basis, type Batch, type Count, numberAfter } from './verdict.ts'
 
@@ -12,7 +12,10 @@ export interface Erasure {
   readonly erased: number
   /** The live records that meet the condition, or null if their key is not copied. */
   readonly live: number | null
-  /** The rows in `_set_aside` that have an erased key, but do not meet the condition. A migration may have missed them. */
+  /**
+   * The remaining rows in `_set_aside` that may belong to another version of the module: they have an erased key, or they
+   * have undeclared fields and the condition is NULL for them.
+   */
   readonly setAside: number
 }
 
@@ -183,21 +186,21 @@ export class ArchiveTable {
    */
   async erase(condition: string, own: Totals): Promise<Erasure> {
     const { raw, typed, archive } = this.#tables
-    const matches = (table: string) => `ctid IN (SELECT _row FROM
+    const matches = (table: string, truth = 'TRUE') => `ctid IN (SELECT _row FROM
       (SELECT ctid AS _row, key, key AS stored_key, parts, value AS stored, ${valueWithDefaults(this.#relation)} AS value FROM ${table}) rows
-      WHERE (${condition}\n))`
-    const aside = matches('_set_aside WHERE relation = $1')
+      WHERE (${condition}\n) IS ${truth})`
+    const aside = (truth: string) => matches('_set_aside WHERE relation = $1', truth)
     const [counts] = await this.#run<Erasure>(
       `WITH shown AS (DELETE FROM ${archive} WHERE ${matches(archive)} RETURNING key, batch, hash),
-        hidden AS (DELETE FROM _set_aside WHERE relation = $1 AND ${aside} RETURNING key, batch, hash),
+        hidden AS (DELETE FROM _set_aside WHERE relation = $1 AND ${aside('TRUE')} RETURNING key, batch, hash),
         typed AS (DELETE FROM ${typed} USING shown WHERE _key = shown.key),
         counted AS (UPDATE _archives SET records = records - n, archived_before = CASE WHEN records > n THEN archived_before END
           FROM (SELECT count(*) FROM shown) erased (n) WHERE relation = $1),
         amended AS (INSERT INTO _amendments SELECT $1, batch, count(*), sum(hash)
           FROM (TABLE shown UNION ALL SELECT * FROM hidden WHERE NOT ${inHistory(own)}) rows GROUP BY batch)
       SELECT count(DISTINCT key)::float8 AS erased, (SELECT count(*) FROM ${raw} WHERE ${matches(raw)})::float8 AS live,
-          (SELECT count(*) FROM _set_aside WHERE relation = $1 AND key IN (SELECT key FROM shown))::float8
-            - (SELECT count(*) FROM hidden WHERE key IN (SELECT key FROM shown)) AS "setAside"
+          (SELECT count(*) FROM (SELECT ctid FROM _set_aside WHERE ${aside('NOT TRUE')} AND key IN (SELECT key FROM shown)
+            UNION SELECT ctid FROM _set_aside WHERE ${aside('NULL')} AND ${hasUndeclaredFields(this.#relation)}) rows)::float8 AS "setAside"
         FROM (TABLE shown UNION ALL TABLE hidden) rows`,
       [this.#relation.name],
     )

@@ -4,7 +4,7 @@ import { type ArchiveRecord, lacksLayout, writeNewLayouts } from '../../admin/mo
 import { DecreeError } from '../../errors.ts'
 import { key } from '../../key.ts'
 import { checkLayout, checkLocation, rejectKeyCondition, rejectSecondArchive } from './archive-identity.ts'
-import { deleteBatch, writeProgress } from './archive-progress.ts'
+import { checkRights, deleteBatch, writeProgress } from './archive-progress.ts'
 import { type Rule, timeOf } from './archive-rules.ts'
 import { describeForeign, describeUnknown, type RelationSides, readSides } from './archive-sides.ts'
 import { ArchiveTable, type DueRecord, type Erasure } from './archive-table.ts'
@@ -329,14 +329,17 @@ export class Archives {
         `${name} names both a key and another key's view; name the archive's table instead, such as ${tableName('archive', name)}`,
       )
     if (!relation?.isArchived) throw new Refusal(`${name} has no archive in ${this.#target.subject}`)
-    const [elsewhere] = checkLocation(this.#sidesOf(relation), this.#database)
+    const sides = this.#sidesOf(relation)
+    // Decree must record the erasure afterwards.
+    if (sides.progress) await checkRights(this.#source.request, sides.progress)
+    const [elsewhere] = checkLocation(sides, this.#database)
     if (elsewhere && !this.#options.accepted.includes('database'))
       throw new Refusal(`${elsewhere.text}; correct the URL, or to erase here, add --accept-database`)
-    rejectKeyCondition(this.#sidesOf(relation), condition)
+    rejectKeyCondition(sides, condition)
     // The view keeps a record whose archived row was changed or deleted without the trigger.
     await this.#inspectAll([], false, relation)
-    const counts = await new ArchiveTable(this.#target, relation).erase(condition, this.#sidesOf(relation).own)
-    if (counts.erased > 0) await this.#markAmended(this.#sidesOf(relation))
+    const counts = await new ArchiveTable(this.#target, relation).erase(condition, sides.own)
+    if (counts.erased > 0) await this.#markAmended(sides)
     const { raw, typed } = tablesOf(relation)
     const affected = `SELECT key FROM ${raw} UNION SELECT _key FROM ${typed} WHERE _problem IS NOT NULL`
     await this.#layout.refill(relation, (column) => `${column} IN (${affected})`)

@@ -3,7 +3,7 @@ import type { Request } from '../../program/requests.ts'
 import { readRecords, type StoredRecord } from './records.ts'
 import { type Column, literal, type Relation } from './relations.ts'
 import { jsonOfValue } from './rows.ts'
-import { CURRENT_HASH, columnName, objectOf, surplusRows, tablesOf } from './statements.ts'
+import { CURRENT_HASH, columnName, objectOf, REUSED, tablesOf } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 
 /**
@@ -31,7 +31,10 @@ export class LastCopies {
     const { columns } = this.#relation
     const whole = columns.findLast(({ json, origin }) => origin && json === 'value')
     const value = `coalesce(${whole ? asJson(whole) : 'NULL'}, ${objectOf(columns, 'field ', asJson)})`
-    const rows = surplusRows({ ...this.#relation, isRetired: false }, () => 'true')
+    const { raw, typed, archive } = tablesOf(this.#relation)
+    const lacks = (table: string) => `NOT EXISTS (SELECT FROM ${table} WHERE key = t._key)`
+    // If a live record has an archived one's key, the view shows the archived record.
+    const rows = `FROM ${typed} t WHERE ${lacks(archive)} AND (_problem = ${literal(REUSED)} OR ${lacks(raw)})`
     await this.#setAside(isInDoubt, `SELECT _key, ${objectOf(columns, 'part ', asJson)}, ${value} ${rows}`)
   }
 

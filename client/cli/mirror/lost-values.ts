@@ -27,7 +27,7 @@ export async function findLostValues(target: Target, old: Relation, next: Versio
     const isPending = (await target.query('SELECT FROM _moving WHERE relation = $1', [old.name])).length > 0
     if (isPending) await new ArchiveTable(target, old).addDoubt(`${values} may need a migration in SQL`)
     const when = isPending ? 'after accepting this, because a batch is unfinished' : 'before accepting this'
-    const advice = `after a rename or a change of a default, migrate the records in Decree, and then store the values in SQL ${when}`
+    const advice = `after a rename or a change of a default, migrate the records in Decree, and then store the values, including earlier defaults, in SQL ${when}`
     faults.push({ acceptance: 'changes', text: `this version would hide or change ${values} (${advice})` })
   }
   return { faults, hidden: hidden.slice(0, HIDDEN_NAMES_MAX) }
