@@ -167,9 +167,9 @@ test('a migration stops at an archived key outside its prefix, and reports an ar
   const { db, mirrors } = site
   const admin = administer(mirrors.addresses)
   const migration = (name: string, id: number) =>
-    `module ${name}; export program upgrade(name: string, old: any) { put key("child", ${id}) {at: now()}; }`
+    `module ${name}; export program upgrade(name: string, old: any) { put key(old, ${id}) {at: now()}; }`
   await deployFields('child', '')
-  await db.run('put "parent/1" 1; put key("child", 1) {at: now()};')
+  await db.run('put "parent/1" "child"; put key("child", 1) {at: now()};')
   await mirrors.once('child', ...RULE)
   await expect(admin.migrate('parent/', migration('changing', 1))).rejects.toThrow('the archive of child.entry')
   expect(await admin.migrate('parent/', migration('adding', 2))).toMatchObject({ keys: 1 })
@@ -210,14 +210,15 @@ test('a migration that would miss archived records changes nothing until the use
 
 test.each([
   ['a prefix', 'for k, v in scan "sought/" { put k v; }', {}],
+  ['a deletion', 'delete key("sought", old); delete name;', {}],
   ['a computed key', 'put name get key("sought", 1);', {}],
   ['an interpolated key', 'put name get $"sought/{old}";', {}],
   ['a borrowed declaration', 'put name get entry2(1);', { module: 'module m; key entry2("sought", id: int): any;' }],
 ])('a migration of another prefix is rejected if it looks for archived records by %s', async (_, body, options) => {
   const { db, mirrors } = site
   const admin = administer(mirrors.addresses)
-  await deployFields('sought', '')
-  await db.put(key('sought', 1), OLD)
+  await site.deploy('sought', 'key entry("sought", account: int, "line", id: int): {at: int};')
+  await db.put(key('sought', 1, 'line', 1), OLD)
   await db.put('seeker/1', 1)
   await mirrors.once('sought', ...RULE)
   const source = `module seek; export program upgrade(name: string, old: any) { ${body} }`

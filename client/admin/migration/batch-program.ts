@@ -7,7 +7,7 @@ import { offsetAt, type Position, positionAt, withoutPosition, withPosition } fr
 import { MIGRATION_PROGRAM } from '../../../proto/wire/modules.ts'
 import { invalid } from '../../arguments.ts'
 import { DecreeError } from '../../errors.ts'
-import { convertLanguageErrors, explain, format } from '../../program/tools.ts'
+import { convertLanguageErrors, format } from '../../program/tools.ts'
 import { compile, compileChecked, normalizeSource } from '../modules/compile.ts'
 
 /** The default prefix of the keys that record progress. Migrations never visit these keys. */
@@ -165,14 +165,12 @@ export async function compileBatch(
   const { name, text, canWrite } = program
   const isStored = canWrite && !isDryRun
   checkConstants(text)
-  const { reads, scans } = await explain(text)
-  const readsKeys = [reads, scans].some(({ computed, keys }) => computed || keys.length > 0)
   return {
     module: module.name,
     hash: hash('sha256', text),
     canWrite,
-    /** The strings from which the program could build the keys that it reads, including those of borrowed declarations. */
-    strings: readsKeys ? scan(text).literals.filter((each) => typeof each === 'string') : [],
+    /** The string literals, including those of the borrowed declarations. */
+    strings: scan(text).literals.filter((each) => typeof each === 'string'),
     /** Whether the batches record their progress. */
     isStored,
     text: withoutExport(text) + batchText(name, isStored, allowPermanent),

@@ -1,5 +1,5 @@
 // A migration cannot reach archived records, so a view would mix old and new values.
-import { parseExactKey } from '../../../lang/key-parts.ts'
+import { declaredPrefix, parseExactKey } from '../../../lang/key-parts.ts'
 import { canBeSameKey } from '../../../lang/module/stored-records.ts'
 import type { Request } from '../../program/requests.ts'
 import { AdminRejection } from '../leader-client.ts'
@@ -20,7 +20,7 @@ export async function findArchives(request: Request, readers: Readers | undefine
 }
 
 /**
- * Throws if an archive takes records from under the prefix, or if the program's `strings` spell its key. A dry run cannot
+ * Throws if an archive takes records from under the prefix, or if the program's `strings` spell its prefix. A dry run cannot
  * reveal the second case: the records that the program looks for may all be archived. An empty archive counts, because
  * it can begin at any time.
  */
@@ -29,8 +29,11 @@ export function rejectArchivedRange(
   prefix: string,
   strings: readonly string[],
 ): void {
-  const words = new Set([prefix, ...strings].flatMap((text) => [text, ...text.split('/')]))
-  const isSpelled = ({ parts }: ArchiveRecord) => parts?.every((part) => typeof part !== 'string' || words.has(part))
+  const words = new Set([prefix, ...strings].flatMap((text) => text.split('/')))
+  const isSpelled = ({ parts = [] }: ArchiveRecord) =>
+    declaredPrefix(parts)
+      .split('/')
+      .every((word) => word === '' || words.has(word))
   reject(archives.filter((archive) => overlapsPrefix(archive, prefix) || isSpelled(archive)))
 }
 

@@ -1,12 +1,12 @@
 // The SQL for a relation's tables. `raw` has the records that are in Decree, and `archive` those that were moved out of it,
 // both as JSON. `typed` is computed from these two, and has one row per key. The view selects its columns.
 import { hash } from 'node:crypto'
-import { type Column, identifier, isField, literal, type Relation, shownJson } from './relations.ts'
+import { type Column, identifier, literal, type Relation, shownJson } from './relations.ts'
 
 /** A view may use these names, but the typed table cannot. */
 const RESERVED_COLUMNS = new Set(['_key', '_problem', 'tableoid', 'xmin', 'cmin', 'xmax', 'cmax', 'ctid'])
 const INDEX_COLUMNS_MAX = 32
-export const REUSED = 'another record has the key or the parts of an archived one'
+const REUSED = 'another record has the key or the parts of an archived one'
 const SET_ASIDE = '_set_aside has rows without a batch, which may belong in the archive'
 
 const RETIRED =
@@ -112,14 +112,6 @@ export function valueWithDefaults({ columns, isRetired }: Relation): string {
   if (whole !== undefined || chosen.length === 0) return whole?.defaulted ?? 'value'
   const fields = objectOf(chosen, 'field ', ({ json, defaulted }) => defaulted ?? json)
   return `CASE WHEN jsonb_typeof(value) = 'object' THEN value || ${fields} ELSE value END`
-}
-
-/** Returns the condition that a row's `value` is a record with a field that has no declared column. */
-export function hasUndeclaredFields({ columns }: Relation): string {
-  const fields = columns.filter((column) => isField(column) && column.isDeclared)
-  if (fields.some(({ json }) => json === 'value')) return 'false'
-  const names = fields.map(({ origin = '' }) => literal(origin.slice('field '.length)))
-  return `CASE jsonb_typeof(value) WHEN 'object' THEN value - ARRAY[${names.join()}]::text[] <> '{}' END`
 }
 
 /** Returns the condition that the record `own` was archived under the key of an earlier layout. */
