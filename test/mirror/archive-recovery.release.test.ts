@@ -161,7 +161,7 @@ test("the manual's query for _set_aside finds the rows that the view lacks, and 
   postgres.query(`DELETE FROM spare._archive_entry WHERE parts ->> 'id' = '1'`)
   await mirrors.once('spare', '--accept-loss')
   const page = readFileSync(new URL('../../docs/archive.md', import.meta.url), 'utf8')
-  const query = /SELECT DISTINCT ON [^;]*/.exec(page)![0].replaceAll('ledger.', 'spare.')
+  const query = /SELECT DISTINCT ON [^;]*/.exec(page)![0].replaceAll('ledger.', 'spare.').replace('entry/', 'spare/')
   expect(JSON.parse(postgres.query(query))).toEqual([key('spare', 'EUR', 1), { at: 1_700_000_000_001 }])
   await deploy('spare', entryOf('spare'))
   expect((await mirrors.once('spare', '--verify')).stdout).toContain('the view other shows a key')
@@ -178,7 +178,7 @@ test('a record that is archived under two layouts is reported until one row is e
   postgres.query(`UPDATE twins._archive_entry SET parts = parts || '{"cur": "EUR"}'`)
   expect((await mirrors.once('twins', '--accept-changes')).stdout).toContain('except for 2 records')
   const erase = (condition: string) => mirrors.once('twins', '--erase', 'entry', '--where', condition, '--yes')
-  expect(await erase(`key LIKE '%EUR%'`)).toMatchObject(failure('has keys of an earlier layout'))
+  expect(await erase(`key LIKE '%EUR%'`)).toMatchObject(failure('may not match their parts'))
   const erased = await erase(`stored_key LIKE '%EUR%' AND parts ->> 'key' IS NULL`)
   expect([erased.status, postgres.query('SELECT count(*) FROM twins.entry')]).toEqual([0, '1'])
 })
@@ -350,16 +350,17 @@ test('an erasure does not succeed while the view or _set_aside keeps the record'
   postgres.query(`INSERT INTO traces._set_aside SELECT 'entry', key, parts, value, 0 FROM traces._archive_entry;
     UPDATE traces._archive_entry SET value = value || jsonb_build_object('key', parts ->> 'id')`)
   await mirrors.once('traces', '--accept-changes')
-  expect(await erase(`value ->> 'key' = '0'`)).toMatchObject({
+  expect(await erase(`(value ->> 'key' = '0') IS TRUE`)).toMatchObject({
     status: 5,
     stdout: expect.stringContaining('_set_aside still has 1 row'),
   })
   postgres.query(`UPDATE traces._set_aside SET value = '{"owner": "ann"}' WHERE parts ->> 'id' = '2'`)
-  expect(await erase(`value ->> 'holder' = 'ann'`), 'a row of another version').toMatchObject({
+  expect(await erase(`value ->> 'holder' = 'ann'`), 'rows of another version').toMatchObject({
     status: 5,
-    stdout: expect.stringContaining('_set_aside still has 1 row'),
+    stdout: expect.stringContaining('_set_aside still has 3 rows'),
   })
-  expect(await erase(`'ann' IN (value ->> 'holder', value ->> 'owner')`)).toMatchObject({ status: 0 })
+  expect(await erase(`('ann' IN (value ->> 'holder', value ->> 'owner')) IS TRUE`)).toMatchObject({ status: 0 })
+  expect(postgres.query('SELECT count(*) FROM traces._set_aside')).toBe('2')
   postgres.query(`SET session_replication_role = replica; DELETE FROM traces._archive_entry WHERE parts ->> 'id' = '1'`)
   expect(await erase(`parts ->> 'id' = '1'`)).toMatchObject(failure('lacks 1 record'))
 })

@@ -35,7 +35,7 @@ export async function runMirror(options: MirrorOptions): Promise<CommandResult> 
     const others = [...status.others, ...(erasure.live === 0 ? [] : [left])]
     if (erasure.setAside > 0)
       others.push(
-        `_set_aside still has ${countText(erasure.setAside, 'row')} with an erased key, or with undeclared fields instead of those in the condition; erase such rows with another condition`,
+        `_set_aside still has ${countText(erasure.setAside, 'row')} that may match under other field names: the key was erased, or the condition is NULL. Check them; (CONDITION) IS TRUE excludes the second kind`,
       )
     const erased = `${countText(erasure.erased, 'archived record')} erased; ${text}`
     return withProblems(erased, schema, { ...status, others }, erasure)

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { type ArchiveRecord, hasSameLayout, lacksLayout } from '../../admin/modules/archives.ts'
 import { describeForeign, type RelationSides } from './archive-sides.ts'
 import { type Fault, Refusal } from './refusal.ts'
-import { declarationOf, describeLayoutChange, exchangesParts } from './relations.ts'
+import { declarationOf, describeLayoutChange, exchangesParts, type Relation } from './relations.ts'
 import type { Identity } from './schema.ts'
 import type { Source } from './source.ts'
 
@@ -52,11 +52,10 @@ export function checkLocation(
   return [{ acceptance: 'database', text }]
 }
 
-/** Archived rows keep their keys, so a pattern for the current layout would miss older rows, or match the wrong ones. */
-export function rejectKeyCondition({ relation, progress }: RelationSides, condition: string): void {
-  const hasOtherLayouts = progress?.earlier?.some((each) => !hasSameLayout(each, relation.key))
-  if (hasOtherLayouts && /\bkey\b/i.test(condition.replace(/'[^']*'/g, '')))
+/** Archived rows keep their keys, so a pattern for the current parts would miss older rows, or match the wrong ones. */
+export function rejectKeyCondition(relation: Relation, condition: string): void {
+  if (relation.hasOldKeys && /\bkey\b/i.test(condition.replace(/'[^']*'/g, '')))
     throw new Refusal(
-      `the archive of ${relation.name} has keys of an earlier layout; use parts in the condition, or stored_key for the key under which a row was archived`,
+      `the archive of ${relation.name} was migrated, so its keys may not match their parts; use parts in the condition, or stored_key for the key under which a row was archived`,
     )
 }

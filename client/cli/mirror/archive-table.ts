@@ -1,7 +1,7 @@
 import type { ArchiveRecord, Totals } from '../../admin/modules/archives.ts'
 import { describeReordering, isReordering } from './inherit.ts'
 import { literal, type Relation } from './relations.ts'
-import { CURRENT_HASH, hasUndeclaredFields, rowHash, tablesOf, valueWithDefaults } from './statements.ts'
+import { CURRENT_HASH, rowHash, tablesOf, valueWithDefaults } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 import { type Basis, type Batch, type Count, numberAfter } from './verdict.ts'
 
@@ -13,8 +13,8 @@ export interface Erasure {
   /** The live records that meet the condition, or null if their key is not copied. */
   readonly live: number | null
   /**
-   * The remaining rows in `_set_aside` that may belong to another version of the module: they have an erased key, or they
-   * have undeclared fields and the condition is NULL for them.
+   * The remaining rows in `_set_aside` that may belong to another version of the module: they have an erased key, or the
+   * condition is NULL for them.
    */
   readonly setAside: number
 }
@@ -200,7 +200,7 @@ export class ArchiveTable {
           FROM (TABLE shown UNION ALL SELECT * FROM hidden WHERE NOT ${inHistory(own)}) rows GROUP BY batch)
       SELECT count(DISTINCT key)::float8 AS erased, (SELECT count(*) FROM ${raw} WHERE ${matches(raw)})::float8 AS live,
           (SELECT count(*) FROM (SELECT ctid FROM _set_aside WHERE ${aside('NOT TRUE')} AND key IN (SELECT key FROM shown)
-            UNION SELECT ctid FROM _set_aside WHERE ${aside('NULL')} AND ${hasUndeclaredFields(this.#relation)}) rows)::float8 AS "setAside"
+            UNION SELECT ctid FROM _set_aside WHERE ${aside('NULL')}) rows)::float8 AS "setAside"
         FROM (TABLE shown UNION ALL TABLE hidden) rows`,
       [this.#relation.name],
     )

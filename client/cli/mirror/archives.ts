@@ -335,7 +335,7 @@ export class Archives {
     const [elsewhere] = checkLocation(sides, this.#database)
     if (elsewhere && !this.#options.accepted.includes('database'))
       throw new Refusal(`${elsewhere.text}; correct the URL, or to erase here, add --accept-database`)
-    rejectKeyCondition(sides, condition)
+    rejectKeyCondition(relation, condition)
     // The view keeps a record whose archived row was changed or deleted without the trigger.
     await this.#inspectAll([], false, relation)
     const counts = await new ArchiveTable(this.#target, relation).erase(condition, sides.own)

@@ -6,7 +6,7 @@ import { type Column, identifier, literal, type Relation, shownJson } from './re
 /** A view may use these names, but the typed table cannot. */
 const RESERVED_COLUMNS = new Set(['_key', '_problem', 'tableoid', 'xmin', 'cmin', 'xmax', 'cmax', 'ctid'])
 const INDEX_COLUMNS_MAX = 32
-const REUSED = 'another record has the key or the parts of an archived one'
+export const REUSED = 'another record has the key or the parts of an archived one'
 const SET_ASIDE = '_set_aside has rows without a batch, which may belong in the archive'
 
 const RETIRED =

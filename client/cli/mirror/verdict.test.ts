@@ -90,7 +90,12 @@ test.each<[string, Partial<Sides>, Partial<Count>, string]>([
   ],
   ['Decree was restored', { progress: EARLIER, isReplaced: true }, { outside: 6 }, ''],
   ['Decree was restored to before a change in SQL', { amendedMs: 1, isReplaced: true }, {}, 'changes'],
-  ['Decree was restored to before the archive', { progress: undefined, amendedMs: 1, isReplaced: true }, {}, 'changes'],
+  [
+    'Decree was restored to before the archive',
+    { progress: undefined, amendedMs: 1, isInUse: false, isReplaced: true },
+    {},
+    'changes',
+  ],
   ['Decree has yet to record a change in SQL', { amendedMs: 1 }, {}, ''],
   ['Decree was restored, and a value has changed', { progress: EARLIER, isReplaced: true }, { changed: 1 }, 'changes'],
   ['another store has the state before the batch', { pending: PENDING, isReplaced: true }, {}, ''],

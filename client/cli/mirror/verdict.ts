@@ -93,7 +93,7 @@ export function findFaults(name: string, sides: Sides, count: Count): readonly F
       'changes',
       `lacks erasures or changes in SQL, the last from ${formatIsoSeconds(sides.progress?.amendedMs ?? 0)} (repeat them)`,
     )
-  if (sides.isReplaced && (sides.progress || sides.isInUse) && isAmended)
+  if (sides.isReplaced && isAmended)
     add(
       'changes',
       'has erasures or changes in SQL that are newer than this store (repeat them in Decree, or undo them)',
