@@ -397,6 +397,13 @@ class Operator {
     return this.#postgres.query('SELECT count(*) FROM ledger._moving') !== '0'
   }
 
+  /** Decree remembers the outcome of only its last batch. A later one that has only repeats is not a move in the model. */
+  async #hasOutdatedBatch(): Promise<boolean> {
+    const [pending] = this.#lines(`SELECT batch::json #>> '{to,batch}' FROM ledger._moving`)
+    const progress = (await this.#store.db.get('archive-progress/ledger/payment')) as { batch: number } | null
+    return pending !== undefined && progress !== null && progress.batch > Number(pending)
+  }
+
   /** Damages some rows. Nothing may pass that on to the view until the operator has repaired or accepted it. */
   async #damage(statement: string, isFinal: boolean): Promise<void> {
     await this.#sync()
@@ -439,6 +446,8 @@ class Operator {
     const { world } = this.#store
     const had = this.#storedIds()
     const lost = this.#lostIds()
+    const mayLose =
+      this.#schema.isDamaged || this.#wasProgressLost || lost.length > 0 || (await this.#hasOutdatedBatch())
     const rowsBefore = this.#keysInViews()
     let options: string[] = []
     let announced: number | undefined
@@ -465,7 +474,7 @@ class Operator {
       expect(announced, 'the announced removals').toBe(rowsBefore.filter((key) => !after.includes(key)).length)
     }
     if (options.includes('--accept-loss')) {
-      expect(this.#schema.isDamaged || this.#wasProgressLost || lost.length > 0, 'a loss is possible').toBe(true)
+      expect(mayLose, 'a loss is possible').toBe(true)
       const settled = lost.map((id) => world.payments.get(id)!.move!)
       this.#schema = { ...this.#schema, moves: new Set([...this.#schema.moves, ...settled]), isDamaged: true }
     }
