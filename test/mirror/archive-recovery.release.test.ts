@@ -160,6 +160,8 @@ test("the manual's query for _set_aside finds the rows that the view lacks, and 
   await mirrors.once('spare', ...RULE)
   postgres.query(`DELETE FROM spare._archive_entry WHERE parts ->> 'id' = '1'`)
   await mirrors.once('spare', '--accept-loss')
+  postgres.query(`INSERT INTO spare._set_aside SELECT 'entry', key || '/reordered', parts, value FROM spare._archive_entry;
+    INSERT INTO spare._set_aside VALUES ('entry', 'spare-other', '{}', '1')`)
   const page = readFileSync(new URL('../../docs/archive.md', import.meta.url), 'utf8')
   const query = /SELECT DISTINCT ON [^;]*/.exec(page)![0].replaceAll('ledger.', 'spare.').replace('entry/', 'spare/')
   expect(JSON.parse(postgres.query(query))).toEqual([key('spare', 'EUR', 1), { at: 1_700_000_000_001 }])
@@ -181,6 +183,9 @@ test('a record that is archived under two layouts is reported until one row is e
   expect(await erase(`key LIKE '%EUR%'`)).toMatchObject(failure('may not match their parts'))
   const erased = await erase(`stored_key LIKE '%EUR%' AND parts ->> 'key' IS NULL`)
   expect([erased.status, postgres.query('SELECT count(*) FROM twins.entry')]).toEqual([0, '1'])
+  postgres.query('DROP SCHEMA twins CASCADE')
+  await mirrors.once('twins', '--accept-loss', '--accept-changes')
+  expect(await erase(`key LIKE '%EUR%'`), 'in a new schema').toMatchObject(failure('may not match their parts'))
 })
 
 test('a running archive reports a rule whose key was renamed, and stops if the name returns for another key', async () => {

@@ -48,6 +48,6 @@ export function rejectArchivedKey(archives: readonly ArchiveRecord[], key: strin
 function reject(archives: readonly ArchiveRecord[]): void {
   if (archives.length === 0) return
   throw new AdminRejection(
-    `the migration does not reach the records in the archive of ${namesOf(archives)}\nPause archiving until you have also migrated those records in SQL (see docs/archive.md), and use migrate --allow-partial, or the option allowPartial.`,
+    `the migration may miss the records in the archive of ${namesOf(archives)}\nIf it uses that key, pause archiving until you have also migrated those records in SQL (see docs/archive.md). To continue, use migrate --allow-partial, or the option allowPartial.`,
   )
 }

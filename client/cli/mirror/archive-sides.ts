@@ -51,7 +51,13 @@ export function claimArchives(
     const key = { ...(old?.key ?? layoutOf({ parts })), name }
     const heir = hasSameLayout(key, { parts }) ? undefined : declared.find((each) => hasSameLayout(each, { parts }))
     const claimed = { name: view, columns: [], ...old, declared: heir?.name ?? old?.declared ?? name, key }
-    relations[old ? relations.indexOf(old) : relations.length] = { ...claimed, isArchived: true }
+    // The user may insert rows from a dump that has had a migration.
+    const hasOldKeys = !old?.isArchived && (archive.amendedMs !== undefined || (archive.earlier?.length ?? 0) > 0)
+    relations[old ? relations.indexOf(old) : relations.length] = {
+      ...claimed,
+      isArchived: true,
+      ...(hasOldKeys && { hasOldKeys }),
+    }
   }
   return relations
 }

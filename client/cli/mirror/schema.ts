@@ -189,7 +189,7 @@ export async function checkTables(target: Target, relations: readonly Relation[]
           FROM pg_trigger WHERE tgrelid = c.oid AND tgtype & ${BEFORE_EACH_ROW} = ${BEFORE_EACH_ROW} AND tgenabled <> 'D'
         UNION ALL SELECT format('has the rule %I, which could skip its rows; drop that', rulename)
           FROM pg_rewrite WHERE ev_class = c.oid AND is_instead
-        UNION ALL SELECT 'has been replaced, and its view reads the old one; run --rebuild' FROM pg_rewrite r
+        UNION ALL SELECT 'has been replaced, and its view reads the old one; run --rebuild, and if that fails, drop the view' FROM pg_rewrite r
           WHERE ev_class = to_regclass(view) AND rulename = '_RETURN'
             AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = r.tableoid AND objid = r.oid AND refobjid = c.oid)
         UNION ALL SELECT format('no longer has the mirror''s own view; drop or rename %s, and run the mirror again', view)
