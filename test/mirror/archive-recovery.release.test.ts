@@ -58,6 +58,23 @@ test("an accepted loss keeps the view's copy of an archived record whose key is 
   expect(postgres.query(`SELECT at, value ->> 'at' FROM shadowed.entry, shadowed._set_aside`)).toBe('7|1700000000000')
 })
 
+test("a repair from a dump that is older than a migration is reported, and keeps the view's values", async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('refilled', entryOf('refilled'))
+  await book('refilled', 0, 2)
+  await mirrors.once('refilled', ...RULE)
+  postgres.query(`CREATE TABLE nightly AS TABLE refilled._archive_entry;
+    UPDATE refilled._archive_entry SET value = '{"at": 7}' WHERE parts ->> 'id' = '0'`)
+  await mirrors.once('refilled', '--accept-changes')
+  await book('refilled', 2, 3)
+  await mirrors.once('refilled', ...RULE)
+  postgres.query('TRUNCATE refilled._archive_entry; INSERT INTO refilled._archive_entry TABLE nightly')
+  const warning = 'miss an erasure or a change in SQL'
+  expect(await mirrors.once('refilled')).toMatchObject(failure(warning))
+  expect((await mirrors.once('refilled', '--accept-loss')).stdout).toContain(warning)
+  expect(postgres.query(`SELECT value ->> 'at' FROM refilled._set_aside ORDER BY key`)).toBe('7\n1700000000002')
+})
+
 test("a restore that has duplicated rows, because a user's view kept their table, stops the mirror", async () => {
   const { postgres, mirrors, deploy } = site
   await deploy('twice', entryOf('twice'))

@@ -263,6 +263,8 @@ export class Archives {
     const copies = new LastCopies(this.#source.bulkRequest, this.#target, relation)
     const hasLoss = faults.some(isLoss)
     if (isReplaced || hasLoss) await copies.keepViewRows(hasLoss)
+    const previous = this.#layout.previous.get(relation.name)
+    if (hasLoss && previous) await copies.keepNewerViewRows(previous)
     // After a fault, nothing that was prepared before it may leave Decree.
     const isDropped = pending !== undefined && step?.type !== 'settle' && (step === undefined || faults.length > 0)
     if (pending && (isDropped || isReplaced)) await table.copyAside(pending, isDropped ? '' : progress?.moved)

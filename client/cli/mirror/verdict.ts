@@ -100,9 +100,13 @@ export function findFaults(name: string, sides: Sides, count: Count): readonly F
     )
   if (isAhead) add('loss', "may lack records, because Decree's key under archive-progress/ was deleted or restored")
   const to = sides.progress?.database ? ` to ${sides.progress.database.place}` : ''
-  if (missing > 0) add('loss', `lacks ${countText(missing, 'record')} that Decree has moved${to}${hint}`)
+  // The totals cannot show which rows differ, and an older dump's rows have valid hashes.
+  const older = sides.amendedMs
+    ? `; rows from a dump that is older than ${formatIsoSeconds(sides.amendedMs)} miss an erasure or a change in SQL (repeat it)`
+    : ''
+  if (missing > 0) add('loss', `lacks ${countText(missing, 'record')} that Decree has moved${to}${hint}${older}`)
   else if (missing < 0 || count.checksum !== basis.checksum || (count.outside > 0 && !sides.isReplaced))
-    add('loss', 'has other records than Decree has moved')
+    add('loss', `has other records than Decree has moved${older}`)
   return faults
 }
 
