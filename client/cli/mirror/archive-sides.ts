@@ -51,7 +51,7 @@ export function claimArchives(
     const key = { ...(old?.key ?? layoutOf({ parts })), name }
     const heir = hasSameLayout(key, { parts }) ? undefined : declared.find((each) => hasSameLayout(each, { parts }))
     const claimed = { name: view, columns: [], ...old, declared: heir?.name ?? old?.declared ?? name, key }
-    // The user may insert rows from a dump that has had a migration.
+    // Rows that the user inserts from a dump may have keys from before a migration.
     const hasOldKeys = !old?.isArchived && (archive.amendedMs !== undefined || (archive.earlier?.length ?? 0) > 0)
     relations[old ? relations.indexOf(old) : relations.length] = {
       ...claimed,

@@ -3,7 +3,7 @@ import type { Request } from '../../program/requests.ts'
 import { readRecords, type StoredRecord } from './records.ts'
 import { type Column, literal, type Relation } from './relations.ts'
 import { jsonOfValue } from './rows.ts'
-import { ALL_KEYS, CURRENT_HASH, columnName, objectOf, REUSED, tablesOf, wrongRows } from './statements.ts'
+import { ALL_KEYS, absentFrom, CURRENT_HASH, columnName, objectOf, REUSED, tablesOf, wrongRows } from './statements.ts'
 import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 
 /**
@@ -29,18 +29,17 @@ export class LastCopies {
   /** Keeps the view's rows whose JSON is gone. */
   async keepViewRows(isInDoubt: boolean): Promise<void> {
     const { raw, archive } = tablesOf(this.#relation)
-    const lacks = (table: string) => `NOT EXISTS (SELECT FROM ${table} WHERE key = t._key)`
     // If a live record has an archived one's key, the view shows the archived record.
-    await this.#keepTyped(isInDoubt, `${lacks(archive)} AND (_problem = ${literal(REUSED)} OR ${lacks(raw)})`)
+    await this.#keepTyped(isInDoubt, `${absentFrom(archive)} AND (_problem = ${literal(REUSED)} OR ${absentFrom(raw)})`)
   }
 
-  /** Keeps the view's rows whose JSON is valid but different, as after a repair from an older dump. `filled` has computed them. */
+  /** Keeps the view's rows that differ from a valid archived row, as after a repair from an older dump. `filled` is the view's version. */
   async keepNewerViewRows(filled: Relation): Promise<void> {
     const valid = `SELECT key FROM ${tablesOf(filled).archive} WHERE hash = ${CURRENT_HASH}`
     await this.#keepTyped(true, `_key IN (${valid} INTERSECT SELECT _key FROM (${wrongRows(filled, ALL_KEYS)}) wrong)`)
   }
 
-  /** Such rows have only the declared fields. */
+  /** The saved rows contain only the declared fields. */
   async #keepTyped(isInDoubt: boolean, condition: string): Promise<void> {
     const { columns } = this.#relation
     const whole = columns.findLast(({ json, origin }) => origin && json === 'value')

@@ -382,7 +382,7 @@ export class Layout {
       const replacement = await this.#defineView(relation.name, viewQuery(relation), relation.shown)
       if (replacement.length > 0) changes.push(...(await this.#renameViewColumns(relation)), ...replacement)
     }
-    // This adds the new views. The earlier oids stay, so that `checkPlaces` still notices a replacement.
+    // Add the oids of the new views. The earlier oids stay, so that `checkPlaces` still notices a replacement.
     this.#oids = { ...(await readPlace(this.#target)).oids, ...this.#oids }
     if (changes.length === 0 || (await this.#tryToAlter(changes))) {
       for (const relation of ready)

@@ -137,12 +137,13 @@ export function wrongRows(relation: Relation, filter: KeyFilter): string {
     WHERE t._key = p._key AND ROW(${rowOf(relation, 't.')}) IS NOT DISTINCT FROM ROW(${rowOf(relation, 'p.')}))`
 }
 
+/** Returns the condition that a table of JSON records has no row for the typed row `t`. */
+export const absentFrom = (table: string): string => `NOT EXISTS (SELECT FROM ${table} WHERE key = t._key)`
+
 /** Returns the FROM and WHERE clauses for the typed rows that have no record. */
 export function surplusRows(relation: Relation, filter: KeyFilter): string {
   const { raw, typed, archive } = tablesOf(relation)
-  const absent = (relation.isArchived ? [raw, archive] : [raw]).map(
-    (table) => `NOT EXISTS (SELECT FROM ${table} WHERE key = t._key)`,
-  )
+  const absent = (relation.isArchived ? [raw, archive] : [raw]).map(absentFrom)
   return `FROM ${typed} t WHERE ${[filter('t._key'), ...(relation.isRetired ? [] : absent)].join(' AND ')}`
 }
 
