@@ -137,7 +137,7 @@ export class Archives {
 
   /** A snapshot of a server's disk has the same id, so the address counts too. */
   get #database() {
-    return { id: this.#layout.database, place: this.#target.subject }
+    return { id: this.#layout.places.database, place: this.#target.subject }
   }
 
   #isHere({ database }: ArchiveRecord): boolean {

@@ -158,8 +158,9 @@ export class Copy {
 
   async commit({ isDurable = false } = {}): Promise<void> {
     await this.layout.complete()
-    await this.layout.checkPlaces()
-    await checkTables(this.#target, [...this.layout.relations.values()])
+    const relations = [...this.layout.relations.values()]
+    await this.layout.places.check(relations)
+    await checkTables(this.#target, relations)
     const complete = this.layout.isComplete ? 'NOT EXISTS (SELECT FROM _problems)' : 'false'
     await this.#target.query(`UPDATE _status SET complete = NOT complete WHERE complete <> (${complete})`)
     await (isDurable ? this.#target.commitDurably() : this.#target.commit())

@@ -1,10 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { DeclaredKey } from '../../../lang/ast.ts'
 import { type ArchiveRecord, covers, hasSameLayout } from '../../admin/modules/archives.ts'
-import { DecreeError } from '../../errors.ts'
 import { claimArchives, isOwnedBy } from './archive-sides.ts'
-import { describeReordering, inheritArchive, inheritFromRaw, inheritPartNames, isReordering } from './inherit.ts'
+import { Catalog } from './catalog.ts'
+import { describeReordering, inheritArchive, inheritPartNames, isReordering } from './inherit.ts'
 import { findLostValues } from './lost-values.ts'
+import { Places } from './places.ts'
 import { type Fault, Refusal } from './refusal.ts'
 import {
   type Column,
@@ -13,7 +14,6 @@ import {
   declarationOf,
   describeLayoutChange,
   hasSameKeys,
-  identifier,
   isField,
   literal,
   matchRelations,
@@ -22,20 +22,16 @@ import {
   storedKeyOf,
   undeclared,
 } from './relations.ts'
-import { type Identity, PRIVATE_TABLES, readPlace, readSchema, requestReload, restrict } from './schema.ts'
+import { type Identity, PRIVATE_TABLES, readSchema, requestReload } from './schema.ts'
 import {
   ALL_KEYS,
   alterColumns,
   columnName,
-  createTable,
   fillingOf,
   hashOf,
   type KeyFilter,
-  partsIndexOf,
   problemsQuery,
   surplusRows,
-  type TableKind,
-  tableName,
   tablesOf,
   upsertTyped,
   viewQuery,
@@ -45,8 +41,6 @@ import { type Target, WHOLE_TABLE_MS_MAX } from './target.ts'
 
 /** The pause after a query has prevented a change of a table or view. */
 const RETRY_MS = 3_000
-
-const placedTables = ({ name }: Relation) => ['_decree_mirror', tableName('raw', name), tableName('typed', name)]
 
 /**
  * Brings the tables and views to one version of a module, without making reports wait. A new column takes three steps:
@@ -70,25 +64,23 @@ export class Layout {
   /** By name, the relations as the schema has stored them. */
   readonly previous = new Map<string, Relation>()
   readonly identity: Identity
-  /** See `readPlace`. */
-  database = ''
+  readonly places: Places
   /** Whether the views show this version of the module. */
   isComplete = false
   readonly #target: Target
+  readonly #catalog: Catalog
   readonly #log: (line: string) => void
   /** For each relation whose typed table has other columns, the new columns and the statements that create them. */
   readonly #alterations = new Map<string, Pick<Relation, 'columns'> & { readonly statements: readonly string[] }>()
-  /** The names in the schema, with the options of its views. */
-  #existing = new Map<string, string | null>()
   /** A hash of the query of `_problems`. */
   #problems: string | null = null
-  /** By name, the oids of the relations' tables and views. */
-  #oids: Record<string, number> = {}
   #dueMs = 0
 
   private constructor(target: Target, identity: Identity, log: (line: string) => void) {
     this.identity = identity
+    this.places = new Places(target)
     this.#target = target
+    this.#catalog = new Catalog(target, log)
     this.#log = log
   }
 
@@ -108,7 +100,7 @@ export class Layout {
     for (const name of [...(selected ?? []), ...archived])
       if (!isSelected(name))
         throw new Refusal(`${name} is not a declared and selected key; correct --archive or --keys`)
-    const taken = new Set([...layout.#existing.keys(), ...stored.map(({ name }) => name)])
+    const taken = new Set([...layout.#catalog.names, ...stored.map(({ name }) => name)])
     const matches = matchRelations(stored, keys)
     const namesakes = archives.filter(({ module }) => module === identity.module)
     const archiveNames = new Set(
@@ -136,26 +128,20 @@ export class Layout {
     for (const old of stored.filter(({ name }) => !layout.relations.has(name))) {
       const retired = { ...old, isRetired: true, columns: old.columns.map(undeclared) }
       if (!old.isRetired) log(`${old.declared} is no longer declared or selected, so its view becomes empty`)
-      if (layout.#has('raw', old) || old.isArchived) await layout.#register(old, retired)
-      else await layout.#dropTyped(old)
+      if (layout.#catalog.hasTable('raw', old) || old.isArchived) await layout.#register(old, retired)
+      else await layout.#catalog.dropTyped(old)
     }
-    for (const table of PRIVATE_TABLES) await layout.#restrict(table)
-    await layout.#readPlaces()
+    for (const table of PRIVATE_TABLES) await layout.#catalog.restrict(table)
+    await layout.places.read()
     await layout.#save()
     return layout
   }
 
   async #load(stored: readonly Relation[]): Promise<readonly Relation[]> {
-    const names = await this.#target.query<{ name: string; options: string | null }>(
-      `SELECT relname AS name, array_to_string(reloptions, ',') AS options FROM pg_class WHERE pg_table_is_visible(oid)
-        UNION ALL SELECT typname, NULL FROM pg_type WHERE typtype IN ('d', 'e') AND pg_type_is_visible(oid)`,
-    )
-    this.#existing = new Map(names.map(({ name, options }) => [name, options]))
+    await this.#catalog.read()
     // A restore may have omitted the data of some tables, or may have replaced only some.
-    await this.#readPlaces()
-    const hasNew = (relation: Relation, names: readonly string[]) =>
-      this.#placeOf(names).some((each) => relation.place?.includes(each) === false)
-    const isRestored = (relation: Relation) => hasNew(relation, placedTables(relation))
+    await this.places.read()
+    const isRestored = (relation: Relation) => this.places.hasNewTable(relation)
     if (stored.some(isRestored)) await requestReload(this.#target, true)
     const [state] = await this.#target.query<{ problems: string | null; rebuild: boolean }>(
       'SELECT problems, rebuild FROM _decree_mirror FOR UPDATE',
@@ -165,14 +151,14 @@ export class Layout {
     if (state?.rebuild) await this.#target.query('UPDATE _decree_mirror SET rebuild = false')
     const checked: Relation[] = []
     for (const relation of stored) {
-      const isUnchecked = relation.hasOldKeys === undefined && this.#has('archive', relation)
+      const isUnchecked = relation.hasOldKeys === undefined && this.#catalog.hasTable('archive', relation)
       checked.push(isUnchecked ? await inheritArchive(this.#target, relation) : relation)
     }
     return checked.map(inheritPartNames).map(({ relation, names }) => {
       if (names.size > 0) this.formerParts.set(relation.name, names)
       if (isReordering(names)) this.changes.push({ acceptance: 'layout', text: describeReordering(relation) })
       // SQL must drop the view in order to drop or convert a column.
-      const isStale = state?.rebuild || hasNew(relation, [relation.name])
+      const isStale = state?.rebuild || this.places.hasNewView(relation)
       return isStale ? { ...relation, filled: '', ...(isRestored(relation) && { shown: '' }) } : relation
     })
   }
@@ -203,7 +189,7 @@ export class Layout {
   /** Makes `complete` compute all rows of the view again. With `hasOldKeys`, it also looks for rows with equal parts from now on. */
   async invalidate(name: string, hasOldKeys = false): Promise<void> {
     this.relations.set(name, { ...this.relation(name), filled: '', ...(hasOldKeys && { hasOldKeys }) })
-    if (hasOldKeys) await this.#indexParts(this.relation(name))
+    if (hasOldKeys) await this.#catalog.indexArchive(this.relation(name))
     this.isComplete = false
     await this.#save()
   }
@@ -218,10 +204,6 @@ export class Layout {
     const relation = this.relations.get(name)
     if (relation === undefined) throw new Error(`the relation ${name} is not in the layout`)
     return relation
-  }
-
-  #has(kind: TableKind, { name }: Relation): boolean {
-    return this.#existing.has(tableName(kind, name))
   }
 
   /** Names that begin with `_` are the mirror's own. */
@@ -258,7 +240,7 @@ export class Layout {
       ...(relation.isArchived && { hidden }),
     }
     this.keys.push(declarationOf(wanted, declared.value))
-    if (!old || old.isRetired || !hasSameKeys(old.key, declared) || !this.#has('raw', old))
+    if (!old || old.isRetired || !hasSameKeys(old.key, declared) || !this.#catalog.hasTable('raw', old))
       this.unloaded.push(declarationOf(wanted))
     await this.#register(old, wanted)
   }
@@ -266,15 +248,16 @@ export class Layout {
   async #register(old: Relation | undefined, relation: Relation): Promise<void> {
     const { name, isRetired } = relation
     // Dropping the view is the user's way to remove the columns of earlier versions.
-    const isKept = ({ isDeclared }: Column) => isDeclared || isRetired || this.#existing.has(name)
+    const isKept = ({ isDeclared }: Column) => isDeclared || isRetired || this.#catalog.has(name)
     const kept = { ...relation, columns: relation.columns.filter(isKept) }
-    const isIntact = this.#has('raw', kept) && this.#has('typed', kept) && this.#existing.has(name)
+    const isIntact =
+      this.#catalog.hasTable('raw', kept) && this.#catalog.hasTable('typed', kept) && this.#catalog.has(name)
     const filled = old === undefined ? fillingOf(kept) : isIntact ? old.filled : undefined
     // The view follows a typed table that was renamed or moved, so it must be defined again for the new one.
     const result = { ...kept, filled: filled ?? '', ...(!isIntact && { shown: '' }) }
     this.relations.set(name, result)
-    if (old !== undefined && this.#has('typed', old)) {
-      await this.#restoreColumns(old)
+    if (old !== undefined && this.#catalog.hasTable('typed', old)) {
+      await this.#catalog.restoreColumns(old)
       const dropped = relation.columns.filter((column) => !isKept(column))
       const statements = [
         ...alterColumns(old, relation.columns),
@@ -291,74 +274,7 @@ export class Layout {
     }
     // A rollback before `complete` would match the stored hash, although rows were written for this version.
     if (this.isFillDue(name)) this.relations.set(name, { ...this.relation(name), filled: '' })
-    await this.#createTables(result)
-  }
-
-  /** Brings back the columns that SQL has dropped or converted. */
-  async #restoreColumns(relation: Relation): Promise<void> {
-    const { typed } = tablesOf(relation)
-    const changed = await this.#target.query<{ statement: string }>(
-      `SELECT format(CASE WHEN attnum IS NULL THEN 'ADD %s %s' ELSE 'ALTER %s TYPE %s USING NULL' END, name, type) AS statement
-        FROM unnest($2::text[], $3::text[]) c (name, type)
-          LEFT JOIN pg_attribute ON attrelid = $1::regclass AND attname = (parse_ident(name))[1]
-        WHERE atttypid IS DISTINCT FROM type::regtype`,
-      [typed, relation.columns.map(columnName), relation.columns.map(({ type }) => type)],
-    )
-    if (changed.length > 0 && this.#existing.has(relation.name)) throw this.#foreignView(relation)
-    for (const { statement } of changed)
-      await this.#target.query(`ALTER TABLE ${typed} ${statement}`, [], WHOLE_TABLE_MS_MAX)
-  }
-
-  async #createTables(relation: Relation): Promise<void> {
-    const target = this.#target
-    const tables = tablesOf(relation)
-    const created = ['raw', 'typed', ...(relation.isArchived ? ['archive'] : [])] as TableKind[]
-    for (const kind of created.filter((kind) => !this.#has(kind, relation))) {
-      await target.query(createTable(kind, relation))
-      if (kind !== 'typed') await restrict(target, tables[kind])
-      else if (this.#has('raw', relation)) await inheritFromRaw(target, relation, this.#log)
-    }
-    for (const table of [tables.raw, tables.typed]) {
-      // A write through the view also reaches the typed table.
-      await this.#watchWrites(table, 'AFTER', '_truncated()')
-    }
-    await this.#restrict(tables.raw)
-    if (!relation.isArchived) return
-    await this.#restrict(tables.archive)
-    if (relation.hasOldKeys) await this.#indexParts(relation)
-    const name = literal(relation.name)
-    await target.query(`INSERT INTO _archives (relation) VALUES (${name}) ON CONFLICT DO NOTHING`)
-    // The trigger's lock keeps further batches out of the table while the statement runs.
-    if (await this.#watchWrites(tables.archive, 'BEFORE', `_changed(${name})`))
-      await target.query(`UPDATE _archives SET counted = NULL WHERE relation = ${name}`)
-  }
-
-  async #indexParts(relation: Relation): Promise<void> {
-    const index = `_named_${hashOf(relation.name)} ON ${tablesOf(relation).archive} USING hash (parts)`
-    await this.#target.query(`CREATE INDEX IF NOT EXISTS ${index}`, [], WHOLE_TABLE_MS_MAX)
-  }
-
-  async #restrict(table: string): Promise<void> {
-    const roles = await restrict(this.#target, table)
-    if (roles.length > 0)
-      this.#log(`${table} includes undeclared data, so the rights of ${roles.join(', ')} on it are revoked`)
-  }
-
-  /** Makes each statement that is not the mirror's own call a function. Returns false if the table already does so. */
-  async #watchWrites(table: string, when: 'BEFORE' | 'AFTER', call: string): Promise<boolean> {
-    const query = `SELECT FROM pg_trigger WHERE tgrelid = $1::regclass AND tgname = 'written'`
-    if ((await this.#target.query(query, [table])).length > 0) return false
-    await this.#target.query(`CREATE TRIGGER written ${when} INSERT OR UPDATE OR DELETE OR TRUNCATE ON ${table}
-      WHEN (current_setting('decree.mirror', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION ${call}`)
-    return true
-  }
-
-  /** Finishes the removal of a key whose raw table the user has dropped. This also drops `_problems`. */
-  async #dropTyped(relation: Relation): Promise<void> {
-    if (!this.#has('typed', relation)) return
-    await this.#target.query(`DROP TABLE ${tablesOf(relation).typed} CASCADE`)
-    await this.#target.query('DELETE FROM _unstorable WHERE relation = $1', [relation.name])
-    if (!(await this.#target.has('_problems'))) this.#existing.delete('_problems')
+    await this.#catalog.createTables(result)
   }
 
   /** Recomputes the typed rows of the keys that `filter` selects, and writes those that differ. */
@@ -376,14 +292,13 @@ export class Layout {
     if (this.isComplete) return
     for (const relation of this.relations.values()) await this.#fill(relation)
     const problems = problemsQuery([...this.relations.values()])
-    const changes = await this.#defineView('_problems', problems, this.#problems)
+    const changes = await this.#catalog.defineView('_problems', problems, this.#problems)
     const ready = [...this.relations.values()].filter(({ name }) => !this.#alterations.has(name))
     for (const relation of ready) {
-      const replacement = await this.#defineView(relation.name, viewQuery(relation), relation.shown)
-      if (replacement.length > 0) changes.push(...(await this.#renameViewColumns(relation)), ...replacement)
+      const replacement = await this.#catalog.defineView(relation.name, viewQuery(relation), relation.shown)
+      if (replacement.length > 0) changes.push(...(await this.#catalog.renameViewColumns(relation)), ...replacement)
     }
-    // Add the oids of the new views. The earlier oids stay, so that `checkPlaces` still notices a replacement.
-    this.#oids = { ...(await readPlace(this.#target)).oids, ...this.#oids }
+    await this.places.readNew()
     if (changes.length === 0 || (await this.#tryToAlter(changes))) {
       for (const relation of ready)
         this.relations.set(relation.name, { ...relation, shown: hashOf(viewQuery(relation)) })
@@ -405,44 +320,7 @@ export class Layout {
       await this.#target.query(`ANALYZE ${tablesOf(relation).typed}`, [], WHOLE_TABLE_MS_MAX)
       this.relations.set(relation.name, { ...relation, filled })
     }
-    const index = partsIndexOf(relation)
-    if (index === undefined || this.#existing.has(index.name)) return
-    await this.#target.query(`CREATE INDEX ${index.name} ON ${index.definition}`, [], WHOLE_TABLE_MS_MAX)
-    this.#existing.set(index.name, null)
-  }
-
-  /**
-   * Creates a missing view, or returns the statement that replaces an outdated one. Replacing a view keeps its grants
-   * and the views that depend on it, but not options such as `security_invoker`.
-   */
-  async #defineView(name: string, query: string, shown: string | null | undefined): Promise<string[]> {
-    const options = this.#existing.get(name)
-    const view = `VIEW ${identifier(name)} ${options ? `WITH (${options})` : ''} AS ${query}`
-    if (options !== undefined) return shown === hashOf(query) ? [] : [`CREATE OR REPLACE ${view}`]
-    await this.#target.query(`CREATE ${view}`)
-    this.#existing.set(name, null)
-    return []
-  }
-
-  /** The user's views follow a column's position, so only a column that another type has replaced may get a new name. */
-  async #renameViewColumns(relation: Relation): Promise<string[]> {
-    const { name, columns } = relation
-    const shown = await this.#target.query<{ attname: string }>(
-      'SELECT attname FROM pg_attribute WHERE attrelid = $1::regclass AND attnum > 0 ORDER BY attnum',
-      [identifier(name)],
-    )
-    return shown.flatMap(({ attname }, at) => {
-      const wanted = columns[at]
-      if (wanted?.name === attname) return []
-      if (wanted === undefined || wanted.origin !== undefined) throw this.#foreignView(relation)
-      return `ALTER VIEW ${identifier(name)} RENAME ${identifier(attname)} TO ${identifier(wanted.name)}`
-    })
-  }
-
-  #foreignView({ name }: Relation): Refusal {
-    return new Refusal(
-      `the view ${name} of ${this.#target.subject} has other columns than the mirror's; drop or rename it, and run the mirror again`,
-    )
+    await this.#catalog.indexTyped(relation)
   }
 
   /** Adds, renames and removes the columns of typed tables, and commits. Call this just after a commit. */
@@ -464,36 +342,9 @@ export class Layout {
     return false
   }
 
-  async #readPlaces(): Promise<void> {
-    const { database, oids } = await readPlace(this.#target)
-    this.database = database
-    this.#oids = oids
-  }
-
-  #placeOf(names: readonly string[]) {
-    return [this.database, ...names.flatMap((name) => this.#oids[name] ?? [])]
-  }
-
-  /** Throws if a table or view has been replaced, because changes or a trigger may be missing. The next `Layout` repairs that. */
-  async checkPlaces(): Promise<void> {
-    const names = [...this.relations.values()].flatMap((each) => [
-      ...placedTables(each),
-      tableName('archive', each.name),
-      each.name,
-    ])
-    const [replaced] = await this.#target.query<{ name: string }>(
-      'SELECT name FROM unnest($1::text[], $2::oid[]) t (name, id) WHERE to_regclass(quote_ident(name)) <> id',
-      [names, names.map((name) => this.#oids[name])],
-    )
-    if (replaced !== undefined) throw new DecreeError('unreachable', `${replaced.name} has been replaced in SQL`)
-  }
-
   async #save(): Promise<void> {
     const relations = JSON.stringify(
-      Array.from(this.relations.values(), (each) => ({
-        ...each,
-        place: this.#placeOf([...placedTables(each), each.name]),
-      })),
+      Array.from(this.relations.values(), (each) => ({ ...each, place: this.places.of(each) })),
     )
     await this.#target.query('UPDATE _decree_mirror SET relations = $1, problems = $2', [relations, this.#problems])
   }

@@ -39,7 +39,7 @@ export interface Relation {
   /** Hashes of the SQL with which the typed table was last filled, and the view was last defined. */
   readonly filled?: string
   readonly shown?: string
-  /** The database and the oids of the tables when this was stored. See `readPlace`. */
+  /** The database and the oids of the tables when this was stored. See `Places`. */
   readonly place?: readonly (string | number)[]
 }
 

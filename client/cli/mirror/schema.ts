@@ -204,21 +204,6 @@ export async function checkTables(target: Target, relations: readonly Relation[]
   if (found !== undefined) throw new Refusal(`the table ${found.name} of ${target.subject} ${found.fault}`)
 }
 
-/**
- * Identifies the `database`, which its standbys share, and lists the oids of the schema's tables and views, which a restore from a dump
- * changes. Each new server assigns the same oids, so they are not enough.
- */
-export async function readPlace(target: Target): Promise<{ database: string; oids: Record<string, number> }> {
-  const rights = await target.query(`SELECT WHERE has_function_privilege('pg_control_system()', 'EXECUTE')`)
-  const server = rights.length > 0 ? '(pg_control_system()).system_identifier' : 'NULL'
-  const [place] = await target.query<{ database: string; oids: Record<string, number> }>(
-    `SELECT concat_ws('/', ${server}, current_database()) AS database, json_object_agg(relname, oid::int8) AS oids FROM pg_class
-      WHERE relnamespace = (SELECT oid FROM pg_namespace WHERE nspname = $1) AND relkind IN ('r', 'v')`,
-    [target.schema],
-  )
-  return place ?? { database: '', oids: {} }
-}
-
 /** Returns the roles besides the owner that have `privilege` on a table, or any privilege, as SQL names. */
 export async function granteesOf(target: Target, table: string, privilege = '%'): Promise<readonly string[]> {
   const rows = await target.query<{ role: string }>(
