@@ -113,11 +113,9 @@ interface Hooks {
 
 /** Lets a dry run check its writes. */
 interface Inspection {
-  readonly inspect?: (change: KeyChange) => void
-  /** Called before each batch. It throws to stop the migration. */
-  readonly onState?: (progress: Migration) => void
-  /** Whether to return early. `madePermanent` counts only the keys of this run. */
-  readonly hasSeenEnough?: (madePermanent: number) => boolean
+  readonly inspect: (change: KeyChange) => void
+  /** Called before each batch. It throws to fail, or returns true to end early. `madePermanent` counts only the keys of this run. */
+  readonly check: (progress: Migration, madePermanent: number) => unknown
 }
 
 const ACCEPT = 'To migrate anyway, use migrate --yes, or the option allowUnreadable.'
@@ -176,16 +174,17 @@ export function createMigrator(
           const rejectMisses = ({ wasFinished }: Migration, found = archives): void => {
             if (!wasFinished) rejectArchivedRange(found, prefix, program.strings)
           }
-          const checks = { inspect, onState: rejectMisses }
+          const checks = { inspect, check: (progress: Migration) => rejectMisses(progress) }
           const runAll = () =>
             migrate(session, driver, prefix, program, { ...options, ...hooks, onProgress, ...checks })
           const tried = dryRun ? await runAll() : undefined
           if (program.isStored) {
-            const hasSeenEnough = (madePermanent: number) => {
+            const check = (progress: Migration, madePermanent: number) => {
+              rejectMisses(progress)
               if (madePermanent > 0 && !allowPermanent) throw new AdminRejection(PERMANENT)
               return unreadable.length > 0 && archives.length === 0
             }
-            const trial = { ...options, dryRun: true, onProgress: hooks.onTried, ...checks, hasSeenEnough }
+            const trial = { ...options, dryRun: true, onProgress: hooks.onTried, inspect, check }
             await migrate(session, driver, prefix, await compileBatch(source, true, options), trial).catch(
               (error: unknown) => {
                 if (error instanceof AdminRejection || !isCausedByKeys(error)) throw error
@@ -294,16 +293,15 @@ async function migrate(
     const { keys, skipped, madePermanent, finished, pass } = state
     const wroteNothing = !dryRun && keys > 0 && (!program.canWrite || state.unwritten === keys)
     const progress = { keys, skipped, madePermanent, ...before, ...(wroteNothing && { wroteNothing }) }
-    options.onState?.(progress)
+    const hasSeenEnough = options.check(progress, madePermanent - permanentBefore)
     options.onProgress?.(progress)
-    if (options.hasSeenEnough?.(madePermanent - permanentBefore) || finished)
-      return { ...progress, ...(logs.length > 0 && { logs: logs.map(withOptionalFile) }) }
+    if (hasSeenEnough || finished) return { ...progress, ...(logs.length > 0 && { logs: logs.map(withOptionalFile) }) }
     const { response } = await step(runLargestBatch)
     state = checkState(await resultOf(response), prefix, at)
     if (state.pass !== pass) step = beginPass()
     const changes = writesIn(response) ?? []
     writes.count += changes.length
-    for (const change of changes) options.inspect?.(change)
+    for (const change of changes) options.inspect(change)
     if (dryRun) logs.push(...(response.value.logs?.lines.slice(0, limits.logLinesMax - logs.length) ?? []))
     for (const change of changes.slice(0, SHOWN_WRITES_MAX - writes.first.length)) {
       writes.first.push(decodeWrite(change))
