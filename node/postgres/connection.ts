@@ -21,8 +21,8 @@ export interface ServerState {
   isLost: boolean
   /** Whether the next connection must check for a pooler that shares connections. */
   mayBeShared: boolean
-  /** The file of the table `meta`, once a transaction has seen it. */
-  file?: unknown
+  /** The files of the tables `meta` and `entries`, once a transaction has seen them. */
+  files?: unknown
 }
 
 /** The id and address of the store that a connection expects to find. */
@@ -121,15 +121,15 @@ export function wrapClient(
      * Checks a result row to make sure that we are still talking to the right database. Throws if the store's id has
      * changed. Also throws if the server has become read-only, which can indicate a failover, or if the tables were restored.
      */
-    check: ({ store, reading, file = server.file }: Row = {}): void => {
+    check: ({ store, reading, files = server.files }: Row = {}): void => {
       if (reading === true && acceptsWrites) {
         lose()
         throw new ConnectionLost(`${data.address} no longer accepts writes`)
       }
       if (storeIdOf(store) !== data.store)
         throw new PostgresRejection('closed', `${data.address} now contains a different store. Reconnect to use it.`)
-      server.file ??= file
-      if (file === server.file) return
+      server.files ??= files
+      if (files === server.files) return
       // Only a new connection finds out whether the history has changed.
       lose()
       throw new ConnectionLost(`the tables in ${data.address} were replaced`)

@@ -101,7 +101,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   // The offset of a transaction's first write within its block of revisions. Read-only transactions use offset 0.
   const first = Math.min(revisions - 1, 1)
   const ms = `floor(${dialect.seconds('clock_timestamp()')} * 1000)::int8 AS ms`
-  const checked = `store, current_setting('default_transaction_read_only') = 'on' AS reading, pg_relation_filenode(tableoid) AS file`
+  const files = `concat_ws('/', pg_relation_filenode(tableoid), pg_relation_filenode(${literal(entries)}::regclass))`
+  const checked = `store, current_setting('default_transaction_read_only') = 'on' AS reading, ${files} AS files`
   const snapshot = ['xmin', 'xmax']
     .map((bound) => `(base + pg_snapshot_${bound}(pg_current_snapshot())::text::int8) * ${revisions} AS ${bound}`)
     .join(', ')
@@ -162,6 +163,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * - `started`: when the server started.
      * - `recorded`: the value of the latest `recordTimeline`, or null.
      * - `writer`: the oids of the database and of `entries`, and that row's transaction. Restoring a dump changes them.
+     * - `files`: the files of `meta` and `entries`. `TRUNCATE` changes them, but so does `VACUUM FULL`.
      */
     counter: prepared(`SELECT greatest(
         (SELECT max(revision) FROM ${entries}),
@@ -169,14 +171,14 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           WHERE id >= 's'::bytea AND id < 't'::bytea), $1::int8) AS used,
         (base + pg_snapshot_xmax(pg_current_snapshot())::text::int8) * ${revisions} AS next,
         (SELECT encode(record, 'escape') FROM ${sessions} WHERE id = 't'::bytea) AS recorded,
-        (SELECT ${place} || '/' || xmin FROM ${sessions} WHERE id = 't'::bytea) AS writer,
+        (SELECT ${place} || '/' || xmin FROM ${sessions} WHERE id = 't'::bytea) AS writer, ${files} AS files,
         extract(epoch FROM pg_postmaster_start_time())::text AS started FROM ${meta}`),
     /** Identifies the server's history. The result changes when a standby is promoted, but not at a restart. */
     timeline: `SELECT system_identifier || '/' || left(pg_walfile_name(pg_current_wal_lsn()), 8) AS timeline
       FROM pg_control_system()`,
-    /** Stores `$1` and its own `writer` in a lasting row among the sessions. Version 0.9.0 reads the first two fields. */
+    /** Stores `$1`, its own `writer` and `$2` in a lasting row among the sessions. Version 0.9.0 reads the first two fields. */
     recordTimeline: prepared(`INSERT INTO ${sessions} (id, record, changed)
-      VALUES ('t', convert_to($1::text || ' ' || ${place} || '/' || pg_current_xact_id()::xid, 'UTF8'), ${Number.MAX_SAFE_INTEGER})
+      VALUES ('t', convert_to($1::text || ' ' || ${place} || '/' || pg_current_xact_id()::xid || ' ' || $2::text, 'UTF8'), ${Number.MAX_SAFE_INTEGER})
       ON CONFLICT (id) DO UPDATE SET record = excluded.record`),
     /** Begins a transaction that waits for other such transactions, and then sees their writes. */
     beginRaising: ['BEGIN ISOLATION LEVEL READ COMMITTED', `SELECT pg_advisory_xact_lock(${SCHEMA_LOCK_KEY})`],

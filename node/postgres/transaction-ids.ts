@@ -85,7 +85,7 @@ export class TransactionIdOrdering implements Ordering {
       for (const statement of statements.beginRaising) await run(statement)
       const { hasMoved, highest, isRecorded, record } = await this.#readCounter(timeline)
       if (hasMoved) await run(statements.continueAbove, [highest + COUNTER_MARGIN * this.#horizons.blockRevisions])
-      if (hasMoved || !isRecorded) await run(statements.recordTimeline, [record])
+      if (hasMoved || !isRecorded) await run(statements.recordTimeline, record)
       await commit()
       await this.#readCounter(timeline)
     } catch (error) {
@@ -115,12 +115,13 @@ export class TransactionIdOrdering implements Ordering {
   /**
    * Also publishes the recorded epochs. The counter alone is not enough, because other transactions can advance it before
    * any Decree process connects. Each start of the server begins an epoch, because its disk may be an older snapshot.
+   * So does a new file for a table, because the table may have been truncated and refilled.
    */
   async #readCounter(timeline: string) {
     const [row] = await this.#connection.run(this.#connection.statements.counter, [this.#horizons.highest])
     const used = Number(row?.used)
     const next = Number(row?.next)
-    const [lastStarted, lastTimeline, epochsText = '[]', writer] =
+    const [lastStarted, lastTimeline, epochsText = '[]', writer, files] =
       typeof row?.recorded === 'string' ? row.recorded.split(' ') : []
     const isSameRun = lastStarted === row?.started
     const isSameHistory = lastStarted === undefined || isSameRun || (timeline !== '' && timeline === lastTimeline)
@@ -133,8 +134,8 @@ export class TransactionIdOrdering implements Ordering {
     return {
       hasMoved,
       highest: Math.max(used, next),
-      isRecorded: isSameRun && (timeline === '' || timeline === lastTimeline) && writer !== undefined,
-      record: `${row?.started} ${timeline} ${JSON.stringify(epochs)}`,
+      isRecorded: isSameRun && (timeline === '' || timeline === lastTimeline) && files === row?.files,
+      record: [`${row?.started} ${timeline} ${JSON.stringify(epochs)}`, String(row?.files)],
     }
   }
 

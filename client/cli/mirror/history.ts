@@ -47,7 +47,7 @@ export class History {
     // Version 0.9.0 has forgotten the history whenever a reload was requested.
     const isForgotten = status?.history === null && status.position === '0'
     const { isSame, current } = await this.#source.compareHistory(this.#position)
-    const isInDoubt = isSame && progress !== undefined && hasDatabaseRestarted(this.#position, current)
+    const isInDoubt = isSame && progress !== undefined && hasNewEpoch(this.#position, current)
     // A store that was started from a copy of the disk continues the history too. A database's servers come and go, so
     // their addresses count only after its restart.
     const hasOtherServers = status?.servers?.some((each) => this.#source.servers.includes(each)) === false
@@ -82,8 +82,11 @@ export class History {
   expect(position: string): void {
     const [before, now] = [this.#position, position].map(parsePosition)
     if (before?.revision !== 0 && !isSameCluster(before, now)) throw new DecreeError('unreachable', SEVERAL_CLUSTERS)
-    if (hasDatabaseRestarted(this.#position, position))
-      throw new DecreeError('unreachable', "the store's database has restarted, so the copy must be compared with it")
+    if (hasNewEpoch(this.#position, position))
+      throw new DecreeError(
+        'unreachable',
+        "the store's database has restarted or rewritten a table, so the copy must be compared with it",
+      )
   }
 
   /** Call this before rows can leave the views. `advance` then asks the user. */
@@ -138,7 +141,7 @@ function isInDatabase(position: string): boolean {
  * from a disk snapshot, other applications may have reused the lost transactions' ids, so only the records can tell.
  * A position of 0.9.0 has no epoch, and may have missed a restore.
  */
-function hasDatabaseRestarted(...positions: [before: string, now: string]): boolean {
+function hasNewEpoch(...positions: [before: string, now: string]): boolean {
   const [before, now] = positions.map(parsePosition)
   const { epoch } = splitLineage(before?.lineage)
   const isLater = (now?.revision ?? 0) > (before?.revision ?? 0)
