@@ -325,6 +325,8 @@ class Operator {
     const store = this.#store
     const live = [...store.world.payments.values()].filter((each) => each.payer === payer && each.move === undefined)
     await store.write([], live)
+    // After a migration in SQL, Decree also keeps the restored copies of archived payments.
+    for await (const { key } of store.db.scan('payment/')) if (key.includes(`/${payer}/`)) await store.db.delete(key)
     const erase = ['--erase', store.world.version.name, '--where', `parts ->> 'payer' = '${payer}'`, '--yes']
     const { stdout } = await this.#run('ledger', ...erase, ...options)
     expect(stdout).toContain('erased')
