@@ -97,7 +97,7 @@ export async function readSides(
 
 const NO_ROW = { ...NO_TOTALS, isCounted: false, isInUse: false, pending: null }
 
-/** Only an archive's own mirror can tell which keys it covers, if 0.9.0 has begun it, or if its layout is no longer declared. */
+/** If 0.9.0 began an archive, or its layout is no longer declared, only its own mirror knows which keys it covers. */
 export function describeUnknown({ module, copy, parts }: ArchiveRecord): string {
   const advice = parts === undefined ? 'upgrade it, and run it once' : 'declare its key again, and run it once'
   return `the mirror of ${module} in the schema ${copy} may archive records of these views; ${advice}`

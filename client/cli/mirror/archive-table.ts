@@ -148,7 +148,7 @@ export class ArchiveTable {
     return row?.next ?? 0
   }
 
-  /** Gives the changed rows new hashes. Decree's totals stay valid, including those in its backups. */
+  /** Updates the hashes of the changed rows. Decree's totals stay valid, including those in its backups. */
   async acceptChanges(): Promise<void> {
     const { archive } = this.#tables
     await this.#run(`WITH accepted AS (UPDATE ${archive} SET hash = ${CURRENT_HASH} WHERE hash <> ${CURRENT_HASH})
@@ -166,7 +166,7 @@ export class ArchiveTable {
     return this.#update(`doubt = concat_ws('; ', doubt, $1::text)`, [text])
   }
 
-  /** Gives the parts of all rows the `names` that the view has shown them under. The rows must have been counted. */
+  /** Renames the parts of all rows to the `names` of their columns in the view. The rows must have been counted. */
   async renameParts(names: ReadonlyMap<string, string>): Promise<void> {
     const { raw, archive } = this.#tables
     const rename = `SET parts = (SELECT jsonb_object_agg(coalesce($1::jsonb ->> key, key), value) FROM jsonb_each(parts))`

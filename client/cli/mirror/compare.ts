@@ -27,7 +27,7 @@ export class Findings {
   }
 }
 
-/** The tables must stay at `position` meanwhile. Returns false if Decree no longer has the changes since then. */
+/** The tables must stay at `position` during the call. Returns false if Decree no longer has the changes since then. */
 export async function compareRecords(
   source: Source,
   target: Target,

@@ -138,7 +138,7 @@ function isInDatabase(position: string): boolean {
 
 /**
  * Whether a store in PostgreSQL has begun an epoch between two positions. If its database has started
- * from a disk snapshot, other applications may have reused the lost transactions' ids, so only the records can tell.
+ * from a disk snapshot, other applications may have reused the lost transactions' ids, so the records must be compared.
  * A position of 0.9.0 has no epoch, and may have missed a restore.
  */
 function hasNewEpoch(...positions: [before: string, now: string]): boolean {

@@ -7,7 +7,7 @@ import { columnName, tablesOf } from './statements.ts'
 import type { Target } from './target.ts'
 
 /**
- * Gives a new typed table the readers and indexes of its raw table, which the view of format 1 has read. The manual of
+ * Copies to a new typed table the grants and indexes of its raw table, which the view of format 1 has read. The manual of
  * 0.8.0 had users index a column's expression, such as `_text(value -> 'holder')`.
  */
 export async function inheritFromRaw(target: Target, relation: Relation, log: (line: string) => void): Promise<void> {

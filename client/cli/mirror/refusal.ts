@@ -10,7 +10,7 @@ export interface Fault {
   readonly text: string
 }
 
-/** The mirror cannot tell what is right. It exits without a commit, and a retry would not help. */
+/** The mirror cannot decide what is right. It exits without a commit, and a retry would not help. */
 export class Refusal extends DecreeError {
   constructor(message: string) {
     super('invalid_argument', message)

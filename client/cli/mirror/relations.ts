@@ -121,7 +121,7 @@ export function matchRelations(stored: readonly Relation[], keys: readonly Decla
   return matches
 }
 
-/** After a reordering, the mirror cannot tell a key that awaits its migration from a migrated one. */
+/** After a reordering, the mirror cannot distinguish a key that awaits its migration from a migrated one. */
 export function describeLayoutChange(old: Relation, declared: DeclaredKey): Fault {
   const [before, after] = [declarationOf(old), { ...declared, name: old.name }].map(formatKey)
   const advice = 'if that is another key, declare the archived one too; otherwise, migrate the keys in Decree first'
@@ -273,7 +273,7 @@ function jsonb(text: string): string {
   return `${literal(text.replace(/\\(?:u0000|.)/g, (each) => (each.length > 2 ? storable('\0') : each)))}::jsonb`
 }
 
-/** Chooses the expression for the variant that the record `json` has. If they differ, an unknown variant gives NULL. */
+/** Chooses the expression for the variant that the record `json` has. If they differ, an unknown variant becomes NULL. */
 function byVariant(json: string, record: RecordType, sqlOf: (variant: RecordType) => string): string {
   const tag = fieldNamed(record, record.variants?.tag ?? '')
   // Each case reads the tag again, so variants with the same expression share one.
@@ -324,7 +324,7 @@ function defaultedJson(json: string, type: Type, budget = { checks: NESTED_CHECK
   return hasDefaults(type) ? `coalesce(${withoutUndeclared(json, type, budget, true)}, ${json})` : json
 }
 
-/** Returns an SQL expression that removes undeclared fields from `json` and adds defaults, or `json` itself if it has no records. It is NULL where it cannot tell. */
+/** Returns an SQL expression that removes undeclared fields from `json` and adds defaults, or `json` itself if it has no records. It is NULL for a value of another type, or beyond the budget. */
 function withoutUndeclared(
   json: string,
   declared: Type,

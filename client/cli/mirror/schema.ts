@@ -26,7 +26,7 @@ interface Found {
 
 /**
  * Checks that the schema is a copy of `module`, or can become one, and assumes the role of its owner. New tables would
- * otherwise belong to whoever has run the command. Returns the schema's format, which is 0 before the first run.
+ * otherwise belong to the role that runs the command. Returns the schema's format, which is 0 before the first run.
  */
 export async function enterSchema(target: Target, module: string): Promise<number> {
   const { subject } = target

@@ -97,7 +97,7 @@ export class Source {
     return isPath(this.#options.module)
   }
 
-  /** Calls run one after the other, so that a late response cannot bring back an older version. */
+  /** Calls run sequentially, so that a late response cannot bring back an older version. */
   loadModule(): Promise<void> {
     return this.#loads.run(() => this.#loadModule())
   }
@@ -195,7 +195,7 @@ export class Source {
 
   /**
    * Returns the store's `current` position, and whether its history certainly contains `position`. A watch is also reset
-   * after a long absence, which only the epochs can tell from a rollback.
+   * after a long absence, which only the epochs can distinguish from a rollback.
    */
   async compareHistory(position: string): Promise<{ readonly isSame: boolean; readonly current: string }> {
     const old = parsePosition(position) ?? { revision: 0 }

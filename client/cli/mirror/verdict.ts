@@ -125,7 +125,7 @@ export function numberAfter({ batch: last, skipped = [] }: Totals, wanted: numbe
   return { batch: wanted, skipped: [...skipped, [last + 1, wanted - 1]] }
 }
 
-/** Returns undefined if there is no pending batch, or if Decree's record does not tell what has become of it. */
+/** Returns undefined if there is no pending batch, or if Decree's record does not show its outcome. */
 function stepOf({ progress, pending: batch, isReplaced }: Sides) {
   if (progress === undefined || batch === undefined) return undefined
   if (hasSameTotals(progress, totalsAfter(batch, progress.moved))) return { type: 'settle', batch, progress } as const
