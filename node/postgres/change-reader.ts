@@ -1,3 +1,5 @@
+import type { CompleteRestore } from '../codec/lineage.ts'
+import { readLatestRestore } from './administration.ts'
 import type { Row } from './connection.ts'
 import type { Connector } from './connector.ts'
 import { failureKindOf } from './failures.ts'
@@ -20,16 +22,21 @@ export function pageAfter(previous: readonly Row[], query: ChangeQuery): ChangeQ
  */
 export type ChangeReader = ReturnType<typeof changeReader>
 
-export function changeReader(connector: Connector) {
+export function changeReader(connector: Connector, onRestore: (restore: CompleteRestore | undefined) => void) {
   const { horizons } = connector
   const lazy = lazyConnection(connector, false)
   /** Queued reads that have not started. */
   const waiting = new Map<string, ReturnType<typeof readWithRetries>>()
   let last: Promise<unknown> = Promise.resolve()
+  let lastCollected = 0
 
   /** Reads from a single snapshot. */
   const readOnce = async (query: ChangeQuery) => {
-    const { rows, horizon, collected } = await (await lazy.get()).ordering.readChanges(query)
+    const connection = await lazy.get()
+    const { rows, horizon, collected } = await connection.ordering.readChanges(query)
+    // A restore raises `collected`. A client must learn of it with the reset, or would mistake that for a long absence.
+    if (collected !== lastCollected) onRestore(await readLatestRestore(connection))
+    lastCollected = collected
     return {
       horizon,
       /**

@@ -60,6 +60,7 @@ import { VERSION } from '../shared/version.ts'
 import { modulesTask, readLatestRestore, readTokens, restoreTask, tokensTask } from './administration.ts'
 import { readBackup } from './backup.ts'
 import type { BatchResult } from './batch.ts'
+import { changeReader } from './change-reader.ts'
 import { Connector, type ConnectorOptions } from './connector.ts'
 import { type Lane, type LaneHost, openLane } from './lane.ts'
 import type { OrderedConnection } from './ordering.ts'
@@ -181,10 +182,14 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     }
     this.#writes = openLane(host, true, connection, options.batchMax)
     this.#reads = openLane(host, false, null, options.batchMax)
-    this.watches = postgresWatches(connector)
+    // The two connections can report in any order.
+    const onRestore = (restore: CompleteRestore | undefined): void => {
+      if (restore && restore.revision > (this.latestRestore?.revision ?? 0)) this.latestRestore = restore
+    }
+    this.watches = postgresWatches(connector, changeReader(connector, onRestore))
     this.#sweeper = sweeper(connector, this.#writes, this.#warm, (tokens, restore) => {
       this.#tokens = tokens
-      this.latestRestore = restore
+      onRestore(restore)
     })
     this.#timer = setInterval(() => this.#tick(), TICK_MS)
   }

@@ -11,7 +11,7 @@ import {
   type WatchDetail,
   WatchStream,
 } from '../watch/index.ts'
-import { changeReader, pageAfter } from './change-reader.ts'
+import { type ChangeReader, pageAfter } from './change-reader.ts'
 import type { Row } from './connection.ts'
 import type { Connector } from './connector.ts'
 import { AwaitingWriter } from './failures.ts'
@@ -34,8 +34,7 @@ const POLLED_PAGES_MAX = 50
 /** Serves clients that watch for changes. Stays idle while no watch is open. */
 export type PostgresWatches = ReturnType<typeof postgresWatches>
 
-export function postgresWatches(connector: Connector) {
-  const reader = changeReader(connector)
+export function postgresWatches(connector: Connector, reader: ChangeReader) {
   const work = new SlicedWork()
   /** The watches of each stream. */
   const streams = new Map<WatchStream<PostgresWatch>, Set<PostgresWatch>>()

@@ -112,7 +112,7 @@ test('a new column does not take values from rows that were changed behind the t
   await deploy('quiet', entryOf('quiet'))
   await book('quiet', 0, 5)
   await mirrors.once('quiet', ...RULE)
-  postgres.query(`SET session_replication_role = replica; UPDATE quiet._archive_entry SET value = '{"at": 1}'`)
+  postgres.query(`SET decree.mirror = 'on'; UPDATE quiet._archive_entry SET value = '{"at": 1}'`)
   await deploy('quiet', entryOf('quiet').replace('at: int', 'at: int, note: string?'))
   expect(await mirrors.once('quiet')).toMatchObject(failure('5 rows that SQL has changed'))
   expect(postgres.query('SELECT min(at) FROM quiet.entry')).toBe('1700000000000')
@@ -297,7 +297,7 @@ test('a migration in SQL fails while a batch is pending, or else the view report
   await mirrors.interruptBatch('late', 'entry', RULE)
   const migration = `UPDATE late._archive_entry SET value = value || '{"key": "new"}'`
   expect(() => postgres.query(migration)).toThrow('run it once without --archive')
-  postgres.query(`SET session_replication_role = replica; ${migration}`)
+  postgres.query(`SET decree.mirror = 'on'; ${migration}`)
   const missed = { status: 5, stdout: expect.stringContaining('have missed the batch 2') }
   expect(await mirrors.once('late', '--accept-changes')).toMatchObject(missed)
   postgres.query(`${migration} WHERE batch = 2; UPDATE late._archives SET doubt = NULL`)
@@ -346,6 +346,8 @@ test("the manual's query for moving records back omits a row whose key has a new
       .match(/\d{13}(?=})/g)
       ?.toSorted(),
   ).toEqual(['1700000000000', '1700000000002'])
+  const twin = `INSERT INTO newer._raw_entry SELECT key || '/migrated', parts, '{}' FROM newer._archive_entry`
+  expect(postgres.query(`BEGIN; ${twin}; ${query}`), 'the rows whose parts a live record has').not.toContain('newer/')
   await deploy('newer', `${entryOf('newer')} key other("newer-other"): int;`)
   await mirrors.once('newer', '--keys', 'other', '--yes')
   expect(postgres.query(query), 'the rows of a key whose live records are unknown').toBe('')
@@ -383,8 +385,20 @@ test('an erasure does not succeed while the view or _set_aside keeps the record'
   })
   expect(await erase(`('ann' IN (value ->> 'holder', value ->> 'owner')) IS TRUE`)).toMatchObject({ status: 0 })
   expect(postgres.query('SELECT count(*) FROM traces._set_aside')).toBe('2')
-  postgres.query(`SET session_replication_role = replica; DELETE FROM traces._archive_entry WHERE parts ->> 'id' = '1'`)
+  postgres.query(`SET decree.mirror = 'on'; DELETE FROM traces._archive_entry WHERE parts ->> 'id' = '1'`)
   expect(await erase(`parts ->> 'id' = '1'`)).toMatchObject(failure('lacks 1 record'))
+})
+
+test('an erasure counts another record that _set_aside has under the same key', async () => {
+  const { postgres, mirrors, deploy } = site
+  await deploy('namesake', entryOf('namesake'))
+  await book('namesake', 0, 1)
+  await mirrors.once('namesake', ...RULE)
+  postgres.query(`INSERT INTO namesake._set_aside SELECT 'entry', key, parts, other, 0
+    FROM namesake._archive_entry, unnest(ARRAY[value, '{"at": 1}']) other`)
+  expect(await mirrors.once('namesake', '--erase', 'entry', '--where', 'true')).toMatchObject(
+    failure('would erase 2 archived records'),
+  )
 })
 
 test('an erasure sees the defaults that the view shows', async () => {
@@ -733,9 +747,7 @@ test('a refusal also names a loss that is behind a new layout, and that no trigg
   await deploy('unnamed', entryOf('unnamed') + entryOf('charges', 'fee'))
   await Promise.all([book('unnamed', 0, 2), book('charges', 0, 3)])
   await mirrors.once('unnamed', ...RULE, '--archive', 'fee')
-  postgres.query(
-    `TRUNCATE unnamed._archive_entry; SET session_replication_role = replica; TRUNCATE unnamed._archive_fee`,
-  )
+  postgres.query(`TRUNCATE unnamed._archive_entry; SET decree.mirror = 'on'; TRUNCATE unnamed._archive_fee`)
   expect((await mirrors.once('unnamed')).stderr).toMatch(/entry lacks 2 records.*fee lacks 3 records/)
   await deploy('unnamed', entryOf('unnamed') + entryOf('tolls', 'fee'))
   expect((await mirrors.once('unnamed')).stderr).toMatch(

@@ -281,7 +281,7 @@ class Operator {
       const version = ++this.#lastId
       const migration = `UPDATE ${ARCHIVE} SET value = value || '{"version": ${version}}'`
       expect(() => this.#postgres.query(migration), 'a migration that misses a batch').toThrow('a batch has yet')
-      if (this.#postgres.query(`SET session_replication_role = replica; ${migration}`).endsWith(' 0')) return
+      if (this.#postgres.query(`SET decree.mirror = 'on'; ${migration}`).endsWith(' 0')) return
       this.#isMigrated = true
       expect(await this.#run('ledger', '--accept-changes'), 'a migration that has missed a batch').toMatchObject({
         status: 5,
@@ -410,7 +410,7 @@ class Operator {
   async #damage(statement: string, isFinal: boolean): Promise<void> {
     await this.#sync()
     const rows = this.#rowsIn(VIEW)
-    const triggers = !isFinal && this.#random.chance(0.5) ? 'SET session_replication_role = replica;' : ''
+    const triggers = !isFinal && this.#random.chance(0.5) ? "SET decree.mirror = 'on';" : ''
     const damaged =
       this.#postgres.query(`DROP TABLE IF EXISTS saved; CREATE TABLE saved AS TABLE ${ARCHIVE}; ${triggers}
       ${statement} WHERE (parts ->> 'id')::int % 2 = ${this.#random.below(2)}`)

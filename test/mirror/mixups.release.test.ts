@@ -9,10 +9,11 @@ import { key } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { CLIENT, runCommand } from '../support/commands.ts'
-import { connect, PATIENCE_MS } from '../support/patience.ts'
+import { connect, PATIENCE_MS, PATIENT } from '../support/patience.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { leaderOf } from '../support/status.ts'
 import { connectSql, Mirrors } from './mirrors.ts'
+import { Store } from './mistakes-store.ts'
 import { shareSite } from './site.ts'
 
 const site = shareSite()
@@ -46,6 +47,19 @@ test('a connection that meets a second cluster later fails its next program', as
   await source.readArchives()
   await first.killAll()
   await expect(source.readArchives()).rejects.toThrow('different clusters')
+})
+
+test('a store in PostgreSQL reports a restore together with the reset of its watches', async () => {
+  await using store = await Store.create('restored', site.postgres)
+  await store.replace()
+  const payments = [{ id: 1, payer: 'ann', payee: 'bob', ...OLD }]
+  await store.write(payments)
+  const backup = await store.backUp('file')
+  await store.write([], payments)
+  await using source = await connectSource('ledger', [store.address])
+  const { current } = await source.compareHistory('0')
+  await store.admin.restore(backup.content, PATIENT)
+  expect(await source.compareHistory(current)).toMatchObject({ isSame: false })
 })
 
 test('the copy does not count as current while the module has not been checked', async () => {

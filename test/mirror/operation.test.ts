@@ -36,13 +36,14 @@ test('--verify finds each kind of difference, --rebuild repairs them, and a writ
     return { ...JSON.parse(stdout), status }
   }
   expect(await verify()).toMatchObject({ status: 0, compared: 1_198, changed: 3, differences: 0 })
-  postgres.query(`SET session_replication_role = replica; DELETE FROM audit._raw_n WHERE value = '1199';
+  postgres.query(`SET decree.mirror = 'on'; DELETE FROM audit._raw_n WHERE value = '1199';
     UPDATE audit._raw_n SET value = '0' WHERE value = '600';
     INSERT INTO audit._raw_n VALUES ('n/9', '{}', '1'); DELETE FROM audit._typed_n WHERE id = 1`)
   const examples = [/600" differs/, /1199" is missing/, /"n\/9" is in the copy, but not/, /view n has 4 /]
   expect(await verify()).toMatchObject({ status: 5, examples: examples.map((text) => expect.stringMatching(text)) })
   expect(await mirrors.once('audit', '--rebuild')).toMatchObject({ status: 0 })
   expect(await verify()).toMatchObject({ status: 0, compared: 1_200 })
-  for (const write of ['TRUNCATE audit._raw_n', 'DELETE FROM audit.n WHERE id = 1'])
+  const deletion = 'DELETE FROM audit.n WHERE id = 1'
+  for (const write of ['TRUNCATE audit._raw_n', deletion, `SET session_replication_role = replica; ${deletion}`])
     expect(postgres.query(`BEGIN; ${write}; SELECT current_at, complete FROM audit._status`)).toMatch(/\n\|f$/)
 })

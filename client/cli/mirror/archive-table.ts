@@ -9,6 +9,7 @@ export type DueRecord = Pick<Batch['records'][number], 'key' | 'revision' | 'row
 type Rows = readonly { readonly row: string }[]
 
 export interface Erasure {
+  /** Another history may have another record under the same key, which counts separately. */
   readonly erased: number
   /** The live records that meet the condition, or null if their key is not copied. */
   readonly live: number | null
@@ -191,14 +192,14 @@ export class ArchiveTable {
       WHERE (${condition}\n) IS ${truth})`
     const aside = (truth: string) => matches('_set_aside WHERE relation = $1', truth)
     const [counts] = await this.#run<Erasure>(
-      `WITH shown AS (DELETE FROM ${archive} WHERE ${matches(archive)} RETURNING key, batch, hash),
-        hidden AS (DELETE FROM _set_aside WHERE relation = $1 AND ${aside('TRUE')} RETURNING key, batch, hash),
+      `WITH shown AS (DELETE FROM ${archive} WHERE ${matches(archive)} RETURNING key, value, batch, hash),
+        hidden AS (DELETE FROM _set_aside WHERE relation = $1 AND ${aside('TRUE')} RETURNING key, value, batch, hash),
         typed AS (DELETE FROM ${typed} USING shown WHERE _key = shown.key),
         counted AS (UPDATE _archives SET records = records - n, archived_before = CASE WHEN records > n THEN archived_before END
           FROM (SELECT count(*) FROM shown) erased (n) WHERE relation = $1),
         amended AS (INSERT INTO _amendments SELECT $1, batch, count(*), sum(hash)
           FROM (TABLE shown UNION ALL SELECT * FROM hidden WHERE NOT ${inHistory(own)}) rows GROUP BY batch)
-      SELECT count(DISTINCT key)::float8 AS erased, (SELECT count(*) FROM ${raw} WHERE ${matches(raw)})::float8 AS live,
+      SELECT count(DISTINCT (key, value))::float8 AS erased, (SELECT count(*) FROM ${raw} WHERE ${matches(raw)})::float8 AS live,
           (SELECT count(*) FROM (SELECT ctid FROM _set_aside WHERE ${aside('NOT TRUE')} AND key IN (SELECT key FROM shown)
             UNION SELECT ctid FROM _set_aside WHERE ${aside('NULL')}) rows)::float8 AS "setAside"
         FROM (TABLE shown UNION ALL TABLE hidden) rows`,

@@ -81,10 +81,14 @@ export class Catalog {
 
   /** Makes each statement that is not the mirror's own call a function. Returns false if the table already does so. */
   async #watchWrites(table: string, when: 'BEFORE' | 'AFTER', call: string): Promise<boolean> {
-    const query = `SELECT FROM pg_trigger WHERE tgrelid = $1::regclass AND tgname = 'written'`
-    if ((await this.#target.query(query, [table])).length > 0) return false
-    await this.#target.query(`CREATE TRIGGER written ${when} INSERT OR UPDATE OR DELETE OR TRUNCATE ON ${table}
-      WHEN (current_setting('decree.mirror', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION ${call}`)
+    const query = `SELECT tgenabled = 'A' AS "isAlways" FROM pg_trigger WHERE tgrelid = $1::regclass AND tgname = 'written'`
+    const [found] = await this.#target.query<{ isAlways: boolean }>(query, [table])
+    if (found?.isAlways) return false
+    if (found === undefined)
+      await this.#target.query(`CREATE TRIGGER written ${when} INSERT OR UPDATE OR DELETE OR TRUNCATE ON ${table}
+        WHEN (current_setting('decree.mirror', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION ${call}`)
+    // Scripts often turn off ordinary triggers with `session_replication_role`.
+    await this.#target.query(`ALTER TABLE ${table} ENABLE ALWAYS TRIGGER written`)
     return true
   }
 

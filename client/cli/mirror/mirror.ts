@@ -228,8 +228,8 @@ async function followVersions(
       const isMoving = (!once || !archiver.isDone) && (await archiver.step())
       if (once && !isMoving && layout.isComplete && archiver.isDone) {
         const erasure = erase && (await archives.erase(erase.key, erase.where))
-        if (erasure?.erased)
-          await confirm(`This would erase ${countText(erasure.erased, 'archived record')} for good.`, 'erase them')
+        const records = countText(erasure?.erased ?? 0, 'archived record')
+        if (erasure?.erased) await confirm(`This would erase ${records} for good, counting _set_aside.`, 'erase them')
         if (erasure) await copy.commit({ isDurable: true }).then(() => archives.announce())
         return { ...(await readStatus(target)), schema, archived: run.archived, erasure }
       }
