@@ -35,6 +35,8 @@ export class TransactionIdOrdering implements Ordering {
   readonly #horizons: Horizons
   /** Whether the counter may need a raise that this connection cannot make. */
   #mayBeBehind: boolean
+  /** Whether the current epoch is recorded. A connection that cannot record it must look for a writer's record. */
+  #isRecorded = false
 
   constructor(connection: Connection, horizons: Horizons) {
     this.#connection = connection
@@ -79,13 +81,13 @@ export class TransactionIdOrdering implements Ordering {
     const { run, commit, rollback, statements } = this.#connection
     const timeline = await this.#readTimeline()
     const found = await this.#readCounter(timeline)
-    if (found.isRecorded && !found.hasMoved) return
+    if (this.#isRecorded && !found.hasMoved) return
     try {
       // Only the first process may raise the counter. Watches would miss the writes that are running during a second raise.
       for (const statement of statements.beginRaising) await run(statement)
-      const { hasMoved, highest, isRecorded, record } = await this.#readCounter(timeline)
+      const { hasMoved, highest, record } = await this.#readCounter(timeline)
       if (hasMoved) await run(statements.continueAbove, [highest + COUNTER_MARGIN * this.#horizons.blockRevisions])
-      if (hasMoved || !isRecorded) await run(statements.recordTimeline, record)
+      if (hasMoved || !this.#isRecorded) await run(statements.recordTimeline, record)
       await commit()
       await this.#readCounter(timeline)
     } catch (error) {
@@ -131,10 +133,10 @@ export class TransactionIdOrdering implements Ordering {
     // After a move, the last common revision is unknown, so no earlier position is valid.
     const earlier = hasMoved ? [] : recorded.slice(1 - EPOCHS_MAX)
     const epochs = [...earlier, { id: epochIdFrom(randomUUID()), first: earlier.length === 0 ? 0 : next }]
+    this.#isRecorded = isSameRun && (timeline === '' || timeline === lastTimeline) && files === row?.files
     return {
       hasMoved,
       highest: Math.max(used, next),
-      isRecorded: isSameRun && (timeline === '' || timeline === lastTimeline) && files === row?.files,
       record: [`${row?.started} ${timeline} ${JSON.stringify(epochs)}`, String(row?.files)],
     }
   }
@@ -152,7 +154,7 @@ export class TransactionIdOrdering implements Ordering {
 
   async readChanges({ name, unseen, values }: ChangeQuery): Promise<ChangeSnapshot> {
     const { begin, run, commit, check, statements } = this.#connection
-    if (this.#mayBeBehind) await this.#rejectIfBehind()
+    if (this.#mayBeBehind || !this.#isRecorded) await this.#rejectIfBehind()
     const { floor } = this.#horizons
     const bounds = unseen ? [unseen.map(([from]) => from), unseen.map(([, to]) => to)] : []
     const [, [row], [collected], rows] = await Promise.all([

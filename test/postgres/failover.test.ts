@@ -102,3 +102,19 @@ test('after a failover, a user who may only read can connect, and follows the ch
   expect((await read()).collected).toBeGreaterThan(0)
   await close()
 })
+
+test('a user who may only read learns of the epoch that a writer begins later', async () => {
+  await using server = await PostgresServer.start()
+  await (await connectPostgres(server.url(), PATIENT)).close()
+  server.query('CREATE USER app IN ROLE pg_read_all_data; VACUUM FULL decree.entries')
+  const connector = await Connector.at({ url: server.url('postgres', 'app') })
+  const { ordering, close } = await connector.open()
+  const countEpochs = async () => {
+    await ordering.readChanges({ name: 'names', unseen: [], values: [0, Buffer.alloc(0), 1] })
+    return connector.horizons.epochs?.length
+  }
+  expect(await countEpochs()).toBe(1)
+  await using _ = await connectPostgres(server.url(), PATIENT)
+  expect(await countEpochs()).toBe(2)
+  await close()
+})
