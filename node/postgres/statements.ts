@@ -101,8 +101,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   // The offset of a transaction's first write within its block of revisions. Read-only transactions use offset 0.
   const first = Math.min(revisions - 1, 1)
   const ms = `floor(${dialect.seconds('clock_timestamp()')} * 1000)::int8 AS ms`
-  const files = `concat_ws('/', pg_relation_filenode(tableoid), pg_relation_filenode(${literal(entries)}::regclass))`
-  const checked = `store, current_setting('default_transaction_read_only') = 'on' AS reading, ${files} AS files`
+  const file = `pg_relation_filenode(${literal(entries)}::regclass)`
+  const checked = `store, current_setting('default_transaction_read_only') = 'on' AS reading, concat_ws('/', pg_relation_filenode(tableoid), ${file}) AS files`
   const snapshot = ['xmin', 'xmax']
     .map((bound) => `(base + pg_snapshot_${bound}(pg_current_snapshot())::text::int8) * ${revisions} AS ${bound}`)
     .join(', ')
@@ -163,7 +163,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * - `started`: when the server started.
      * - `recorded`: the value of the latest `recordTimeline`, or null.
      * - `writer`: the oids of the database and of `entries`, and that row's transaction. Restoring a dump changes them.
-     * - `files`: the files of `meta` and `entries`. `TRUNCATE` changes them, but so does `VACUUM FULL`.
+     * - `file`: the file of `entries`. `TRUNCATE` changes it, but so does `VACUUM FULL`.
      */
     counter: prepared(`SELECT greatest(
         (SELECT max(revision) FROM ${entries}),
@@ -171,8 +171,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           WHERE id >= 's'::bytea AND id < 't'::bytea), $1::int8) AS used,
         (base + pg_snapshot_xmax(pg_current_snapshot())::text::int8) * ${revisions} AS next,
         (SELECT encode(record, 'escape') FROM ${sessions} WHERE id = 't'::bytea) AS recorded,
-        (SELECT ${place} || '/' || xmin FROM ${sessions} WHERE id = 't'::bytea) AS writer, ${files} AS files,
+        (SELECT ${place} || '/' || xmin FROM ${sessions} WHERE id = 't'::bytea) AS writer, concat(${file}) AS file,
         extract(epoch FROM pg_postmaster_start_time())::text AS started FROM ${meta}`),
+    /** Finds a row that is older than the file of `entries`. `VACUUM FULL` keeps such rows, but `TRUNCATE` does not. */
+    olderEntry: `SELECT FROM (SELECT xmin AS writer FROM ${entries} LIMIT 1000) sample WHERE age(writer) >
+      (SELECT age(xmin) FROM pg_class WHERE oid = ${literal(entries)}::regclass) LIMIT 1`,
     /** Identifies the server's history. The result changes when a standby is promoted, but not at a restart. */
     timeline: `SELECT system_identifier || '/' || left(pg_walfile_name(pg_current_wal_lsn()), 8) AS timeline
       FROM pg_control_system()`,

@@ -117,27 +117,30 @@ export class TransactionIdOrdering implements Ordering {
   /**
    * Also publishes the recorded epochs. The counter alone is not enough, because other transactions can advance it before
    * any Decree process connects. Each start of the server begins an epoch, because its disk may be an older snapshot.
-   * So does a new file for a table, because the table may have been truncated and refilled.
+   * So does a new file for `entries`, because a later change of the catalog can make a refill look like `VACUUM FULL`.
    */
   async #readCounter(timeline: string) {
-    const [row] = await this.#connection.run(this.#connection.statements.counter, [this.#horizons.highest])
+    const { run, statements } = this.#connection
+    const [row] = await run(statements.counter, [this.#horizons.highest])
     const used = Number(row?.used)
     const next = Number(row?.next)
-    const [lastStarted, lastTimeline, epochsText = '[]', writer, files] =
+    const [lastStarted, lastTimeline, epochsText = '[]', writer, file] =
       typeof row?.recorded === 'string' ? row.recorded.split(' ') : []
     const isSameRun = lastStarted === row?.started
     const isSameHistory = lastStarted === undefined || isSameRun || (timeline !== '' && timeline === lastTimeline)
-    const hasMoved = used >= next || !isSameHistory || (writer !== undefined && writer !== row?.writer)
+    const isRestored = writer !== undefined && writer !== row?.writer
+    const isTruncated = file !== undefined && file !== row?.file && (await run(statements.olderEntry)).length === 0
+    const hasMoved = used >= next || !isSameHistory || isRestored || isTruncated
     const recorded: readonly Epoch[] = JSON.parse(epochsText)
     this.#horizons.epochs = recorded
     // After a move, the last common revision is unknown, so no earlier position is valid.
     const earlier = hasMoved ? [] : recorded.slice(1 - EPOCHS_MAX)
     const epochs = [...earlier, { id: epochIdFrom(randomUUID()), first: earlier.length === 0 ? 0 : next }]
-    this.#isRecorded = isSameRun && (timeline === '' || timeline === lastTimeline) && files === row?.files
+    this.#isRecorded = isSameRun && (timeline === '' || timeline === lastTimeline) && file === row?.file
     return {
       hasMoved,
       highest: Math.max(used, next),
-      record: [`${row?.started} ${timeline} ${JSON.stringify(epochs)}`, String(row?.files)],
+      record: [`${row?.started} ${timeline} ${JSON.stringify(epochs)}`, String(row?.file)],
     }
   }
 

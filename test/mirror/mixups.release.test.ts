@@ -386,6 +386,11 @@ test('a prefix restore asks before it brings back an erased record', async () =>
   expect(await db.count('revived/')).toBe(1)
   expect(await runCommand([...command, '--yes'])).toMatchObject({ status: 0 })
   expect(await db.count('revived/')).toBe(2)
+
+  await db.run('delete scan "revived/";')
+  await deploy('revived', entryOf('relabeled'))
+  expect(await mirrors.once('revived', '--accept-layout')).toMatchObject({ status: 0 })
+  await expect(admin.restorePrefix(before, 'revived/'), 'under an earlier layout').rejects.toThrow('newer than')
 })
 
 test.each(['archive-progress/rewound/', 'a'])("an exact restore of %s keeps an archive's totals", async (prefix) => {

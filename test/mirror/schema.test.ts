@@ -56,11 +56,12 @@ test('records that do not fit are reported until they are corrected, and stop no
   const { postgres, db, mirrors, deploy } = site
   await deploy(
     'unfit',
-    'key row("row", id: string): {n: int, note: string?, data: bytes?, lines: [{[string]: {n: int}}]?};',
+    'key row("row", id: string): {n: int, note: string?, data: bytes?, lines: [{[string]: {n: int?}}]?};',
   )
   const records = {
     a: { n: 1, lines: [{ x: { n: 1 } }] },
     aa: { n: 0, lines: [{ x: { n: '1' } }] },
+    ab: { n: 0, lines: [{ x: Uint8Array.of(1) }] },
     b: { n: '2' },
     c: { n: 1.5 },
     d: { n: float(1e300) },
@@ -72,9 +73,9 @@ test('records that do not fit are reported until they are corrected, and stop no
   }
   await db.load(Object.entries(records).map(([id, record]) => [`row/${id}`, record] as const))
   const { status, stdout, stderr } = await mirrors.once('unfit')
-  expect([status, stdout]).toEqual([5, expect.stringContaining('except for 9 records listed in unfit._problems')])
+  expect([status, stdout]).toEqual([5, expect.stringContaining('except for 10 records listed in unfit._problems')])
   expect(stderr).toContain('warning: "row/b": the value.n must be int, not string')
-  expect(postgres.query('SELECT count(*), sum(n), max(note), count(data) FROM unfit.row')).toBe('9|45|x\ufffd|0')
+  expect(postgres.query('SELECT count(*), sum(n), max(note), count(data) FROM unfit.row')).toBe('10|45|x\ufffd|0')
   await db.run('delete scan "row/"; put "row/e" {n: 4};')
   expect(await mirrors.once('unfit')).toMatchObject({ status: 0, stderr: '' })
   expect(postgres.query('SELECT id, n FROM unfit.row')).toBe('e|4')

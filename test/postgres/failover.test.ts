@@ -49,7 +49,7 @@ test.each([
   expect(await firstBatch(first, lost.revision), 'a watch that moves to a new process').toMatchObject(reloaded)
 })
 
-test.each(['dump', 'dump of the entries', 'disk snapshot'])(
+test.each(['dump', 'dump of the entries', 'dump of their rows', 'disk snapshot'])(
   'a watch reloads after a %s has been restored on the same server',
   async (kind) => {
     await using server = await PostgresServer.start()
@@ -64,7 +64,10 @@ test.each(['dump', 'dump of the entries', 'disk snapshot'])(
       await server.start()
     }
     await write('open')
-    const dump = server.dump('--clean', kind === 'dump' ? '--schema=decree' : '--table=decree.entries')
+    const dump =
+      kind === 'dump of their rows'
+        ? `TRUNCATE decree.entries; ${server.dump('--data-only', '--table=decree.entries')}`
+        : server.dump('--clean', kind === 'dump' ? '--schema=decree' : '--table=decree.entries')
     if (kind === 'disk snapshot') await whileStopped('cp -a "$0" "$0.old"')
     const lost = await write('paid')
     if (kind !== 'disk snapshot') server.query(dump)
@@ -105,7 +108,9 @@ test('after a failover, a user who may only read can connect, and follows the ch
 
 test('a user who may only read learns of the epoch that a writer begins later', async () => {
   await using server = await PostgresServer.start()
-  await (await connectPostgres(server.url(), PATIENT)).close()
+  const writer = await connectPostgres(server.url(), PATIENT)
+  await writer.put('order', 'open')
+  await writer.close()
   server.query('CREATE USER app IN ROLE pg_read_all_data; VACUUM FULL decree.entries')
   const connector = await Connector.at({ url: server.url('postgres', 'app') })
   const { ordering, close } = await connector.open()

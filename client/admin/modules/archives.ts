@@ -106,7 +106,7 @@ export function covers(archive: ArchiveRecord, module: string, key: KeyLayout & 
 }
 
 /** Whether an archive may take records from under a prefix. */
-export function overlapsPrefix({ parts = [] }: ArchiveRecord, prefix: string): boolean {
+export function overlapsPrefix({ parts = [] }: Partial<KeyLayout>, prefix: string): boolean {
   const own = declaredPrefix(parts)
   return own.startsWith(prefix) || prefix.startsWith(own)
 }

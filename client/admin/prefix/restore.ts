@@ -6,7 +6,7 @@ import { programOf, type Request, stateOf } from '../../program/requests.ts'
 import { liveEntriesOf } from '../backup/entries.ts'
 import type { BackupFile } from '../backup/reader.ts'
 import { openBackupAt, type RecoveryPoint } from '../backup/recovery.ts'
-import { ignoreDenial, namesOf, overlapsPrefix, readArchives } from '../modules/archives.ts'
+import { type ArchiveRecord, ignoreDenial, namesOf, overlapsPrefix, readArchives } from '../modules/archives.ts'
 import { type ReportOnExit, readRevision, trackChange } from '../partial-change.ts'
 import { entriesText } from '../words.ts'
 import { type ComparedKey, comparePrefix, createClusterClock, type Difference } from './differences.ts'
@@ -139,7 +139,9 @@ async function describeNewerArchives(
 ): Promise<string | undefined> {
   const { archives = [] } = (await readArchives(request).catch(ignoreDenial)) ?? {}
   const savedMs = head.timeMs + (head.timeAheadMs ?? 0)
-  const newer = archives.filter((each) => overlapsPrefix(each, prefix) && (each.amendedMs ?? 0) > savedMs)
+  const isAffected = (archive: ArchiveRecord) =>
+    [archive, ...(archive.earlier ?? [])].some((layout) => overlapsPrefix(layout, prefix))
+  const newer = archives.filter((each) => isAffected(each) && (each.amendedMs ?? 0) > savedMs)
   if (newer.length === 0) return undefined
   return `The archive of ${namesOf(newer)} has erasures or changes in SQL that are newer than the backup. Pause archiving until you have repeated them in Decree, or undone them.`
 }

@@ -256,7 +256,7 @@ function declaredColumns({ parameters, value }: DeclaredKey): readonly Column[] 
       ...(hasDefault && {
         defaulted: forField((field) => defaultedJson(fieldJson('value', field), field.type), 'NULL::jsonb'),
       }),
-      fits: `jsonb_typeof(value) = 'object' AND ${fitting}`,
+      fits: `${isMap('value')} AND ${fitting}`,
     }
   })
   return [...parts, ...fields]
@@ -291,12 +291,15 @@ function sqlType(type: Type): Column['type'] {
   return SQL_TYPES[required(type).kind] ?? 'jsonb'
 }
 
+/** In JSON, bytes are an object too. */
+const isMap = (json: string) => `jsonb_typeof(${json}) = 'object' AND _bytea(${json}) IS NULL`
+
 function fits(json: string, type: Type, budget = { checks: NESTED_CHECKS_MAX }): string {
   if (budget.checks-- <= 0) return 'true'
-  const each = (kind: string, elements: string, of: Type) => {
+  const each = (hasKind: string, elements: string, of: Type) => {
     const alias = `e${budget.checks}`
     const misfits = `SELECT FROM ${elements}(${json}) ${alias} WHERE (${fits(`${alias}.value`, of, budget)}) IS NOT TRUE`
-    return `CASE WHEN jsonb_typeof(${json}) = '${kind}' THEN NOT EXISTS (${misfits}) END`
+    return `CASE WHEN ${hasKind} THEN NOT EXISTS (${misfits}) END`
   }
   switch (type.kind) {
     case 'any':
@@ -306,13 +309,13 @@ function fits(json: string, type: Type, budget = { checks: NESTED_CHECKS_MAX }):
     case 'union':
       return `_text(${json}) IN (${type.values.map(literal).join(', ')})`
     case 'list':
-      return each('array', 'jsonb_array_elements', type.of)
+      return each(`jsonb_typeof(${json}) = 'array'`, 'jsonb_array_elements', type.of)
     case 'map':
-      return each('object', 'jsonb_each', type.of)
+      return each(isMap(json), 'jsonb_each', type.of)
     case 'record': {
       if (type.variants) return byVariant(json, type, (variant) => fits(json, variant, budget))
       const fields = type.fields.map((field) => fits(`${json} -> ${literal(field.name)}`, acceptedBy(field), budget))
-      return [`jsonb_typeof(${json}) = 'object'`, ...fields.filter((field) => field !== 'true')].join(' AND ')
+      return [isMap(json), ...fields.filter((field) => field !== 'true')].join(' AND ')
     }
     default:
       return `_${sqlType(type)}(${json}) IS NOT NULL`
