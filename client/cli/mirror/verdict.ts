@@ -91,7 +91,7 @@ export function findFaults(name: string, sides: Sides, count: Count): readonly F
   if (isReverted)
     add(
       'changes',
-      `lacks erasures or changes in SQL, the last from ${formatIsoSeconds(sides.progress?.amendedMs ?? 0)} (repeat them)`,
+      `lacks erasures or changes in SQL, the last from ${formatIsoSeconds(sides.progress?.amendedMs ?? 0)} (repeat those that are missing)`,
     )
   if (sides.isReplaced && isAmended)
     add(
