@@ -401,6 +401,22 @@ test('an erasure counts another record that _set_aside has under the same key', 
   )
 })
 
+test('a batch can finish although an older dump has brought back an erased row with its key', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('clash', entryOf('clash'))
+  await book('clash', 0, 1)
+  await mirrors.once('clash', ...RULE)
+  const dump = postgres.dump('--data-only', '--table', 'clash._archive_entry')
+  await mirrors.once('clash', '--erase', 'entry', '--where', 'true', '--yes')
+  await db.put(key('clash', 'EUR', 0), { at: 1_700_000_000_500 })
+  await mirrors.interruptBatch('clash', 'entry', RULE)
+  postgres.query(dump)
+  expect(await mirrors.once('clash')).toMatchObject(failure('--accept-loss'))
+  expect(await mirrors.once('clash', '--accept-loss')).toMatchObject({ status: 5 })
+  expect(postgres.query('SELECT at FROM clash.entry')).toBe('1700000000500')
+  expect((await mirrors.once('clash', '--verify')).stdout).toContain('matches the store')
+})
+
 test('an erasure sees the defaults that the view shows', async () => {
   const { postgres, db, mirrors, deploy } = site
   await deploy(

@@ -132,6 +132,16 @@ export class ArchiveTable {
       INSERT INTO ${archive} SELECT key, parts, value, batch, hash FROM shown`)
   }
 
+  /** Sets aside the rows that have the keys of `arriving` records. An older dump can bring back an erased key. */
+  async makeRoom(arriving: Batch['records']): Promise<void> {
+    await this.#run(
+      `WITH old AS (DELETE FROM ${this.#tables.archive} WHERE key = ANY($1) RETURNING *),
+        amended AS (INSERT INTO _amendments SELECT ${this.#name}, batch, 1, hash FROM old)
+      INSERT INTO _set_aside SELECT ${this.#name}, key, parts, value FROM old`,
+      [arriving.map(({ key }) => key)],
+    )
+  }
+
   /** Records that the rows match the basis. A restored table has another oid, so it is counted again. */
   markCounted(basis: Basis): Promise<void> {
     const { archive } = this.#tables

@@ -287,6 +287,7 @@ export class Archives {
     if (isReplaced || isInDoubt) await copies.keepLiveRows(isInDoubt, arriving)
     if (isInDoubt)
       for (const other of this.#layout.findForerunners(relation)) await copies.keepLiveRows(true, arriving, other)
+    if (hasLoss) await table.makeRoom(arriving)
     await table.markCounted(basis)
     // SQL may have changed the parts of a row, but not its key.
     if (own.records + basis.records + faults.length > 0) await this.#layout.invalidate(relation.name, count.changed > 0)
