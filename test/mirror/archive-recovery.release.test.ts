@@ -348,6 +348,12 @@ test("the manual's query for moving records back omits a row whose key has a new
   ).toEqual(['1700000000000', '1700000000002'])
   const twin = `INSERT INTO newer._raw_entry SELECT key || '/migrated', parts, '{}' FROM newer._archive_entry`
   expect(postgres.query(`BEGIN; ${twin}; ${query}`), 'the rows whose parts a live record has').not.toContain('newer/')
+  await deploy('newer', entryOf('newer').replace('at: int', 'at: int, shop: string'))
+  await mirrors.once('newer')
+  expect(postgres.query(query), 'the rows that do not fit').toBe('')
+  await deploy('newer', entryOf('newer'))
+  await mirrors.once('newer')
+  expect(postgres.query(query)).not.toBe('')
   await deploy('newer', `${entryOf('newer')} key other("newer-other"): int;`)
   await mirrors.once('newer', '--keys', 'other', '--yes')
   expect(postgres.query(query), 'the rows of a key whose live records are unknown').toBe('')
