@@ -289,3 +289,16 @@ test("a user's view that only counts the rows of a renamed key is reported", asy
   postgres.query('DROP VIEW tally.own')
   expect(await mirrors.onceHere('tally')).toMatchObject({ status: 0 })
 })
+
+test('a running mirror repairs the rows that a restore has added while the triggers were off', async () => {
+  const { postgres, db, mirrors, deploy } = site
+  await deploy('refill', 'key cart("refill", id: int): int;')
+  await db.run('put key("refill", 1) 1;')
+  mirrors.start('mirror', 'refill')
+  await mirrors.shows('SELECT id FROM refill.cart', '1')
+  const dump = postgres.dump('--data-only', '--disable-triggers', '--table', 'refill.*_cart')
+  await db.run('delete key("refill", 1); put key("refill", 2) 2;')
+  await mirrors.shows('SELECT id FROM refill.cart', '2')
+  expect(postgres.query(`BEGIN; ${dump}; SELECT count(*) FROM refill.cart; COMMIT`)).toMatch(/\n2\nCOMMIT$/)
+  await mirrors.shows('SELECT id FROM refill.cart', '2')
+})
