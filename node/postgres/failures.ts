@@ -104,9 +104,12 @@ export function describeDatabaseError(error: unknown): string {
 /** The SQLSTATE code for a missing privilege. */
 export const INSUFFICIENT_PRIVILEGE = '42501'
 
-/** The revision counter must be raised, but the server or the user is read-only. */
+/** The revision counter must be raised or an epoch recorded, but the server or the user is read-only. */
 export class AwaitingWriter extends PostgresRejection {
   constructor() {
-    super('not_allowed', 'after a failover, a process that can write to all tables must connect first.')
+    super(
+      'not_allowed',
+      'after a failover, a restart or VACUUM FULL, a process that can write to all tables must connect first.',
+    )
   }
 }

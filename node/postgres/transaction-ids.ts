@@ -33,10 +33,8 @@ export class TransactionIdOrdering implements Ordering {
   readonly entryParameters = []
   readonly #connection: Connection
   readonly #horizons: Horizons
-  /** Whether the counter may need a raise that this connection cannot make. */
+  /** Whether the counter may need a raise, or the store a new epoch, which this connection cannot write. */
   #mayBeBehind: boolean
-  /** Whether the current epoch is recorded. A connection that cannot record it must look for a writer's record. */
-  #isRecorded = false
 
   constructor(connection: Connection, horizons: Horizons) {
     this.#connection = connection
@@ -80,26 +78,25 @@ export class TransactionIdOrdering implements Ordering {
   async raiseCounter(): Promise<void> {
     const { run, commit, rollback, statements } = this.#connection
     const timeline = await this.#readTimeline()
-    const found = await this.#readCounter(timeline)
-    if (this.#isRecorded && !found.hasMoved) return
+    if ((await this.#readCounter(timeline)).isCurrent) return
     try {
       // Only the first process may raise the counter. Watches would miss the writes that are running during a second raise.
       for (const statement of statements.beginRaising) await run(statement)
-      const { hasMoved, highest, record } = await this.#readCounter(timeline)
+      const { hasMoved, highest, isCurrent, record } = await this.#readCounter(timeline)
       if (hasMoved) await run(statements.continueAbove, [highest + COUNTER_MARGIN * this.#horizons.blockRevisions])
-      if (hasMoved || !this.#isRecorded) await run(statements.recordTimeline, record)
+      if (!isCurrent) await run(statements.recordTimeline, record)
       await commit()
       await this.#readCounter(timeline)
     } catch (error) {
       await rollback()
       if (sqlStateOf(error) !== INSUFFICIENT_PRIVILEGE) throw error
       // A user who may only read, as for a backup, leaves this to a writer.
-      this.#mayBeBehind = found.hasMoved
+      this.#mayBeBehind = true
     }
   }
 
   async #rejectIfBehind(): Promise<void> {
-    this.#mayBeBehind = (await this.#readCounter(await this.#readTimeline())).hasMoved
+    this.#mayBeBehind = !(await this.#readCounter(await this.#readTimeline())).isCurrent
     if (this.#mayBeBehind) throw new AwaitingWriter()
   }
 
@@ -136,10 +133,10 @@ export class TransactionIdOrdering implements Ordering {
     // After a move, the last common revision is unknown, so no earlier position is valid.
     const earlier = hasMoved ? [] : recorded.slice(1 - EPOCHS_MAX)
     const epochs = [...earlier, { id: epochIdFrom(randomUUID()), first: earlier.length === 0 ? 0 : next }]
-    this.#isRecorded = isSameRun && (timeline === '' || timeline === lastTimeline) && file === row?.file
     return {
       hasMoved,
       highest: Math.max(used, next),
+      isCurrent: !hasMoved && isSameRun && (timeline === '' || timeline === lastTimeline) && file === row?.file,
       record: [`${row?.started} ${timeline} ${JSON.stringify(epochs)}`, String(row?.file)],
     }
   }
@@ -157,7 +154,7 @@ export class TransactionIdOrdering implements Ordering {
 
   async readChanges({ name, unseen, values }: ChangeQuery): Promise<ChangeSnapshot> {
     const { begin, run, commit, check, statements } = this.#connection
-    if (this.#mayBeBehind || !this.#isRecorded) await this.#rejectIfBehind()
+    if (this.#mayBeBehind) await this.#rejectIfBehind()
     const { floor } = this.#horizons
     const bounds = unseen ? [unseen.map(([from]) => from), unseen.map(([, to]) => to)] : []
     const [, [row], [collected], rows] = await Promise.all([

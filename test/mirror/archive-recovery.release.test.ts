@@ -954,20 +954,20 @@ test("the mirror continues after a restart of the store's database, but not afte
 
 test("a running mirror outlasts a VACUUM FULL of the store, and stops if the store's entries are truncated and refilled", async () => {
   const { postgres } = site
-  await using store = await Store.create('refilled', postgres)
+  await using store = await Store.create('vacuumed', postgres)
   await using mirrors = new Mirrors([store.address], postgres)
   const payment = (id: number) => ({ id, payer: 'ann', payee: 'bob', at: Date.now() })
   await store.replace()
   await store.deploy({})
   await store.write([payment(1)])
-  const dump = postgres.dumpDatabase('refilled', '--data-only', '--table', 'decree.entries')
-  const running = mirrors.untilExit('ledger', '--schema', 'refilled')
-  await mirrors.shows('SELECT count(*) FROM refilled.payment', '1')
-  postgres.query('VACUUM FULL decree.entries', 'refilled')
+  const dump = postgres.dumpDatabase('vacuumed', '--data-only', '--table', 'decree.entries')
+  const running = mirrors.untilExit('ledger', '--schema', 'vacuumed')
+  await mirrors.shows('SELECT count(*) FROM vacuumed.payment', '1')
+  postgres.query('VACUUM FULL decree.entries', 'vacuumed')
   await store.write([payment(2)])
-  await mirrors.shows('SELECT count(*) FROM refilled.payment', '2')
+  await mirrors.shows('SELECT count(*) FROM vacuumed.payment', '2')
 
-  postgres.query(`BEGIN; TRUNCATE decree.entries; ${dump}; COMMIT`, 'refilled')
+  postgres.query(`BEGIN; TRUNCATE decree.entries; ${dump}; COMMIT`, 'vacuumed')
   expect(await running).toMatchObject(failure('run the mirror with --reload'))
-  expect(postgres.query('SELECT count(*) FROM refilled.payment')).toBe('2')
+  expect(postgres.query('SELECT count(*) FROM vacuumed.payment')).toBe('2')
 })

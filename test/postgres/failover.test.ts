@@ -106,19 +106,19 @@ test('after a failover, a user who may only read can connect, and follows the ch
   await close()
 })
 
-test('a user who may only read learns of the epoch that a writer begins later', async () => {
+test('a user who may only read follows no changes until a writer has begun the due epoch', async () => {
   await using server = await PostgresServer.start()
-  const writer = await connectPostgres(server.url(), PATIENT)
-  await writer.put('order', 'open')
-  await writer.close()
-  server.query('CREATE USER app IN ROLE pg_read_all_data; VACUUM FULL decree.entries')
+  // A closed engine can still be opening a connection, which would record the epoch.
+  await (await (await Connector.at({ url: server.url() })).open()).close()
+  server.query(`INSERT INTO decree.entries VALUES ('order', NULL, 0, 1);
+    CREATE USER app IN ROLE pg_read_all_data; VACUUM FULL decree.entries`)
   const connector = await Connector.at({ url: server.url('postgres', 'app') })
   const { ordering, close } = await connector.open()
   const countEpochs = async () => {
     await ordering.readChanges({ name: 'names', unseen: [], values: [0, Buffer.alloc(0), 1] })
     return connector.horizons.epochs?.length
   }
-  expect(await countEpochs()).toBe(1)
+  await expect(countEpochs()).rejects.toThrow('a process that can write')
   await using _ = await connectPostgres(server.url(), PATIENT)
   expect(await countEpochs()).toBe(2)
   await close()
