@@ -179,7 +179,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     /** Identifies the server's history. The result changes when a standby is promoted, but not at a restart. */
     timeline: `SELECT system_identifier || '/' || left(pg_walfile_name(pg_current_wal_lsn()), 8) AS timeline
       FROM pg_control_system()`,
-    /** Stores `$1`, its own `writer` and `$2` in a lasting row among the sessions. Version 0.9.0 reads the first two fields. */
+    /** Stores `$1`, its own `writer` and the `file` `$2` in a lasting row among the sessions. Version 0.9.0 reads the first two fields. */
     recordTimeline: prepared(`INSERT INTO ${sessions} (id, record, changed)
       VALUES ('t', convert_to($1::text || ' ' || ${place} || '/' || pg_current_xact_id()::xid || ' ' || $2::text, 'UTF8'), ${Number.MAX_SAFE_INTEGER})
       ON CONFLICT (id) DO UPDATE SET record = excluded.record`),

@@ -33,7 +33,7 @@ export class TransactionIdOrdering implements Ordering {
   readonly entryParameters = []
   readonly #connection: Connection
   readonly #horizons: Horizons
-  /** Whether the counter may need a raise, or the store a new epoch, which this connection cannot write. */
+  /** Whether a writer may have to raise the counter or record an epoch, because this connection cannot. */
   #mayBeBehind: boolean
 
   constructor(connection: Connection, horizons: Horizons) {

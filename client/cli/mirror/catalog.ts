@@ -79,7 +79,7 @@ export class Catalog {
       this.#log(`${table} includes undeclared data, so the rights of ${roles.join(', ')} on it are revoked`)
   }
 
-  /** Makes each statement that is not the mirror's own call a function. Returns false if the table already does so. */
+  /** Installs a trigger for all writes except the mirror's. Returns false if that trigger already exists and always fires. */
   async #watchWrites(table: string, when: 'BEFORE' | 'AFTER', call: string): Promise<boolean> {
     const query = `SELECT tgenabled = 'A' AS "isAlways" FROM pg_trigger WHERE tgrelid = $1::regclass AND tgname = 'written'`
     const [found] = await this.#target.query<{ isAlways: boolean }>(query, [table])
